@@ -55,7 +55,7 @@ final class WorkCommand extends Base
      * Runs a worker and returns its exit status. If a deployment has deleted the application's directory meanwhile, the
      * process exits here, because Laravel would load more files while it terminates.
      *
-     * @param bool $reload whether to make the call in a subprocess, which is restarted when a file changes
+     * @param bool $reload whether to call $run in a subprocess, which is restarted when a file changes
      * @internal
      */
     public static function supervise(\Closure $run, bool $reload): int
@@ -76,57 +76,62 @@ final class WorkCommand extends Base
     protected function runWorker($connection, $queue, ...$arguments)
     {
         $this->statusLines = null; // Artisan::call() runs this object again, with another output.
-        // A developer's PHP may lack the extension. Laravel's own worker then runs the jobs.
         if (Fallback::isActive($this->laravel)) {
-            $this->convertDurations();
-            $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
-
-            return $this->option('reload')
-                ? Listeners::run($this, [$this->option('name') => $pool])
-                : parent::runWorker($connection, $queue, ...$arguments);
+            return $this->runWithoutExtension($connection, $queue, $arguments);
         }
+
         try {
             $this->convertDurations();
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
-            if ($driver instanceof Queue) {
-                $driver->storeLimits();
-                foreach (explode(',', $queue) as $name) {
-                    $driver->removeUnlistedLimits($driver->getQueue($name));
-                }
-            }
-        } catch (\InvalidArgumentException | \ValueError $e) {
-            // Status 2 tells a process supervisor that a restart will not help.
-            $this->components->error($e->getMessage());
-
-            return self::INVALID;
-        }
-        if (!($driver instanceof Queue)) {
-            $this->components->error(
-                "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
-            );
-
-            return self::INVALID;
-        }
-        if ($this->option('once') || (string) $this->option('processes') === '0') {
-            // Laravel's own loop would ignore these options, and a queue could starve unnoticed.
-            if (
-                $this->option('weights') !== null ||
-                (int) $this->option('max-processes') !== 0 ||
-                $this->option('max-memory') ||
-                $this->option('reload')
-            ) {
-                $this->components->error(
-                    '--reload, --max-memory, --weights and --max-processes ' .
-                        'cannot be combined with --once or --processes=0.',
+            if (!($driver instanceof Queue)) {
+                return $this->reportInvalidSetup(
+                    "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
                 );
-
-                return self::INVALID;
             }
-
-            return parent::runWorker($connection, $queue, ...$arguments);
+            $this->syncLimits($driver, $queue);
+        } catch (\InvalidArgumentException | \ValueError $e) {
+            return $this->reportInvalidSetup($e->getMessage());
         }
 
+        if ($this->option('once') || (string) $this->option('processes') === '0') {
+            return $this->runInThisProcess($connection, $queue, $arguments);
+        }
+
+        return $this->runInPool($driver, $queue);
+    }
+
+    /** A developer's PHP may lack the extension. Laravel's own worker then runs the jobs, or queue:listen to reload. */
+    private function runWithoutExtension($connection, $queue, array $arguments)
+    {
+        $this->convertDurations();
+        $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
+
+        return $this->option('reload')
+            ? Listeners::run($this, [$this->option('name') => $pool])
+            : parent::runWorker($connection, $queue, ...$arguments);
+    }
+
+    /** Runs Laravel's own loop. It would silently ignore the options that need a pool, so they are rejected. */
+    private function runInThisProcess($connection, $queue, array $arguments)
+    {
+        $needsPool =
+            $this->option('weights') !== null ||
+            (int) $this->option('max-processes') !== 0 ||
+            $this->option('max-memory') ||
+            $this->option('reload');
+        if ($needsPool) {
+            return $this->reportInvalidSetup(
+                '--reload, --max-memory, --weights and --max-processes ' .
+                    'cannot be combined with --once or --processes=0.',
+            );
+        }
+
+        return parent::runWorker($connection, $queue, ...$arguments);
+    }
+
+    private function runInPool(Queue $driver, string $queue): int
+    {
         try {
             $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
 
@@ -137,10 +142,25 @@ final class WorkCommand extends Base
                 $this->option('reload'),
             );
         } catch (\ValueError $e) {
-            $this->components->error($e->getMessage());
-
-            return self::INVALID;
+            return $this->reportInvalidSetup($e->getMessage());
         }
+    }
+
+    /** Makes the stored concurrency and rate limits, which all workers share, match the configuration. */
+    private function syncLimits(Queue $driver, string $queueNames): void
+    {
+        $driver->storeLimits();
+        foreach (explode(',', $queueNames) as $name) {
+            $driver->removeUnlistedLimits($driver->getQueue($name));
+        }
+    }
+
+    /** Prints the error and returns status 2, which tells a process supervisor that a restart will not help. */
+    private function reportInvalidSetup(string $message): int
+    {
+        $this->components->error($message);
+
+        return self::INVALID;
     }
 
     /** @return array<string, mixed> the options of JobQueue\Worker that queue:work does not have */
@@ -214,18 +234,23 @@ final class WorkCommand extends Base
     /** Prints a job's status line through StatusLineOutput, which is faster than Laravel's output. */
     protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
     {
-        $output = $this->output;
-        $this->output = $this->statusLines ??= new StatusLineOutput($this->input, $output);
-        if ($status === 'starting' && $job instanceof Job && $job->attempts() > 1 && !$job->onFire) {
-            // Laravel may fail the job without running it again. The line RUNNING is therefore discarded now, and
-            // printed by a second call when the job really starts.
+        $this->statusLines ??= new StatusLineOutput($this->input, $this->output);
+        $destination = $this->statusLines;
+
+        // Laravel announces a retry as RUNNING, and may then fail it for too many attempts without running it. The line
+        // is therefore discarded now. If the job does run, onFire repeats this call, which then prints the line.
+        $isStartOfRetry = $status === 'starting' && $job instanceof Job && $job->attempts() > 1;
+        if ($isStartOfRetry && $job->onFire === null) {
             $job->onFire = fn(Job $job) => $this->writeOutputForCli($job, $status, ...$arguments);
-            $this->output = new StatusLineOutput($this->input, new BufferedOutput());
+            $destination = new StatusLineOutput($this->input, new BufferedOutput());
         }
+
+        $originalOutput = $this->output;
+        $this->output = $destination;
         try {
             parent::writeOutputForCli($job, $status, ...$arguments);
         } finally {
-            $this->output = $output;
+            $this->output = $originalOutput;
         }
     }
 

@@ -6,6 +6,11 @@
  * 2. All valid items are sent in one store call, which sets a result in each of them.
  * 3. That result, a JOBQ_PUSH_* value or an error, is copied to the message for the caller.
  *
+ * A handle can write through the application's own database connection, inside its transaction.
+ * Looking for a duplicate there would lock rows until the commit. A unique or idempotent push is
+ * then "deferred": the transaction only records the request, and a worker or a later call applies
+ * it after the commit (orchestration/coordinator/deferred.h).
+ *
  * A push allocates no memory once the buffers of the handle and the message have grown.
  */
 #include <string.h>
@@ -44,7 +49,8 @@ static int fail_duplicate_key(const jobq_message *message, const jobq_push *item
                                    (int)item->unique.n, (const char *)item->unique.p);
 }
 
-/* Sets and returns the error for an item that the store has refused. */
+/* Sets and returns the error for an item that the store has refused. The error for a full queue
+ * names its capacity, and `capacity_cache` saves a batch from reading that for every item. */
 static int fail_rejected(jobq_queue *queue, const jobq_message *message, const jobq_push *item,
                          jobq__full_queue *capacity_cache)
 {
@@ -80,7 +86,8 @@ static int set_result_from_item(jobq_queue *queue, jobq_message *message, const 
         return set_result(queue, message, JOBQ_PUSH_CONFLICT);
     if (item->result < 0)
         return set_result(queue, message, fail_rejected(queue, message, item, capacity_cache));
-    /* The unique key was taken. The caller gets the id of the job that holds it now. */
+    /* All other results mean that another job had the unique key. The caller gets the id of the job
+     * that holds the key now. */
     memcpy(message->id, item->key_owner, sizeof(item->key_owner));
     if (item->result == JOBQ_PUSH_CONFLICT && settings->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
         return set_result(queue, message, fail_duplicate_key(message, item));
@@ -99,21 +106,14 @@ static int set_store_error(jobq_message *message, int rc)
     return jobq__error_restore(&message->error);
 }
 
-/* Validates and encodes a message. Returns 0 or an error code.
- *
- * A unique or idempotent push must look for a duplicate, which inside the application's database
- * transaction would lock rows until the commit. Such a push is therefore "deferred": it is only
- * noted now, and applied after the commit (orchestration/coordinator/deferred.h). */
-static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *item)
+/* Turns the item into a deferred push. Returns 0 or an error code. */
+static int defer_item(jobq_message *message, jobq_push *item)
 {
-    char name[JOBQ__OPTION_NAME_SIZE];
-    int rc =
-        jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload, item);
+    int rc;
 
-    jobq__has_pushed = true;
-    if (rc < 0 || !queue->in_transaction || !(item->unique.p || item->idempotent))
-        return rc;
     if (item->on_duplicate == JOBQ_DUPLICATE_ERROR) {
+        char name[JOBQ__OPTION_NAME_SIZE];
+
         jobq__conf_format_merged_name(message->options, "on_duplicate", name, sizeof(name));
         return jobq__error_invalid(
             name,
@@ -127,41 +127,66 @@ static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *ite
     return rc;
 }
 
-/* Chooses the connection for the push. Returns 0 or an error code. Items with a unique key need two
- * precautions:
- *
- * - They use the library's own connection to a database server, so that the application's
- *   connection does not keep the key locked.
- * - Earlier deferred pushes are applied first, because they may have the same key. A push that
- *   replaces a job also waits briefly for any that are locked, so that the later push wins. */
-static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
-                         jobq__store **store_out)
+/* Validates and encodes a message. Returns 0 or an error code. */
+static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *item)
 {
-    /* The queue whose deferred pushes are applied. A NULL slice means all queues. */
-    const jobq_slice name = n == 1 ? items->queue : jobq__slice(NULL, 0);
-    bool has_key = false, replaces = false;
-    int rc = 0;
+    const int rc =
+        jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 
-    for (size_t i = 0; i < n; i++) {
-        has_key |= items[i].unique.p && !items[i].deferred.p;
-        replaces |= items[i].on_duplicate == JOBQ_DUPLICATE_REPLACE;
-    }
-    *store_out = (has_key ? jobq__queue_for_shared_rows(queue) : queue)->store;
-    if (*store_out != queue->store)
-        rc = jobq__view_check_database(queue);
-    if (rc < 0 || !has_key)
+    /* If the application pushes while it loads, a worker avoids loading it again in each child. */
+    jobq__has_pushed = true;
+    if (rc < 0)
         return rc;
-    return replaces ? jobq__deferred_await(*store_out, name)
-                    : jobq__deferred_apply(*store_out, name);
+    if (queue->in_transaction && (item->unique.p || item->idempotent))
+        return defer_item(message, item);
+    return rc;
+}
+
+/* A deferred item does not count, because it takes its key only after the commit. */
+static bool any_takes_unique_key(const jobq_push *items, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (items[i].unique.p && !items[i].deferred.p)
+            return true;
+    return false;
+}
+
+/* Chooses the connection that writes unique keys. With a database server, this is always the
+ * library's own, because the application's connection might keep the keys locked. Returns an error
+ * code if the two connections lead to different databases. */
+static int choose_store_for_unique_keys(jobq_queue *queue, jobq__store **store_out)
+{
+    *store_out = jobq__queue_for_shared_rows(queue)->store;
+    return *store_out == queue->store ? 0 : jobq__view_check_database(queue);
+}
+
+/* Keeps the pushes of a unique key in order. Suppose that a transaction has committed the deferred
+ * push A, and the item B has the same key. If both replace duplicates and B were stored first, the
+ * older A would replace B. An item that replaces therefore even waits for about a second if a lock
+ * keeps A from being applied. */
+static int apply_earlier_deferred_pushes(jobq__store *store, const jobq_push *items, size_t n)
+{
+    const jobq_slice all_queues = jobq__slice(NULL, 0);
+    const jobq_slice queue_name = n == 1 ? items[0].queue : all_queues;
+
+    for (size_t i = 0; i < n; i++)
+        if (items[i].on_duplicate == JOBQ_DUPLICATE_REPLACE)
+            return jobq__deferred_await(store, queue_name);
+    return jobq__deferred_apply(store, queue_name);
 }
 
 /* Stores the items and sets their results. If the call as a whole fails, its error code is
  * returned, and is also the result of the items that it affects. */
 static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
 {
-    jobq__store *store;
-    const int rc = prepare_store(queue, items, n, &store);
+    jobq__store *store = queue->store;
+    int rc = 0;
 
+    if (any_takes_unique_key(items, n)) {
+        rc = choose_store_for_unique_keys(queue, &store);
+        if (rc >= 0)
+            rc = apply_earlier_deferred_pushes(store, items, n);
+    }
     if (rc == 0)
         return jobq__store_push(store, items, n);
     for (size_t i = 0; i < n; i++)
@@ -233,29 +258,36 @@ static bool should_push_individually(int rc)
     return rc == JOBQ_EINVAL;
 }
 
-/* Sets the result of each valid message, after pushing it again individually if necessary. `rc` is
- * the result of send_items. Returns the number of stored jobs, which can be above 0 even if that
- * call failed. */
-static int64_t finish_batch(jobq_queue *queue, jobq_message *const *messages, size_t n, int rc)
+/* Sets the result of each valid message, after pushing it again individually if necessary.
+ * `batch_rc` is the result of send_items. Returns the number of stored jobs, which can be above 0
+ * even if send_items failed. */
+static int64_t finish_batch(jobq_queue *queue, jobq_message *const *messages, size_t n,
+                            int batch_rc)
 {
-    struct jobq_error failure;
+    struct jobq_error batch_error;
     jobq_push *item = queue->items;
     jobq__full_queue capacity_cache = {0};
     int64_t stored = 0;
 
-    jobq__error_save(&failure);
+    jobq__error_save(&batch_error);
     for (size_t i = 0; i < n; i++) {
+        bool failed_with_batch;
+        int result;
+
         if (messages[i]->result < 0)
             continue; /* it was invalid, so it has no item */
-        if (should_push_individually(rc) && item->result == rc) {
-            stored += push_item(queue, messages[i], item, &capacity_cache) == JOBQ_PUSH_STORED;
-        } else if (rc < 0 && item->result == rc) {
-            jobq__error_restore(&failure);
-            set_store_error(messages[i], rc);
+        failed_with_batch = batch_rc < 0 && item->result == batch_rc;
+        if (!failed_with_batch) {
+            result = set_result_from_item(queue, messages[i], item, &capacity_cache);
+        } else if (should_push_individually(batch_rc)) {
+            result = push_item(queue, messages[i], item, &capacity_cache);
         } else {
-            stored +=
-                set_result_from_item(queue, messages[i], item, &capacity_cache) == JOBQ_PUSH_STORED;
+            jobq__error_restore(&batch_error);
+            set_store_error(messages[i], batch_rc);
+            result = batch_rc;
         }
+        if (result == JOBQ_PUSH_STORED)
+            stored++;
         item++;
     }
     return stored;

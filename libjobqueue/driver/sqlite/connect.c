@@ -20,11 +20,36 @@
 
 /* A frame is one page in the write-ahead log (WAL). */
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
-/* The reserve file occupies disk space that is released when the disk is nearly full (space.c). It
- * must grow with the database. Its size is checked whenever the length of the WAL has changed by
- * this many frames. */
-enum { RESERVE_CHECK_FRAMES = 64 };
 enum { OPEN_FLAGS = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE };
+
+/* ---- disconnecting --------------------------------------------------------------------------- */
+
+/* Suppose that someone has renamed jobs.db to old.db and restored a backup as jobs.db. SQLite would
+ * apply the old jobs.db-wal to the backup and corrupt it. This function copies the WAL's content to
+ * old.db (a checkpoint) and deletes the WAL.
+ *
+ * The connection must still be open: the WAL is recognized as the old file's by a lock that the
+ * connection holds (jobq__sqlite_is_shm_of_other_file). */
+static void remove_wal_of_replaced_file(sqlite_store *store)
+{
+    sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    jobq__sqlite_remove_orphaned_wal(store);
+}
+
+static void disconnect(sqlite_store *store)
+{
+    jobq__sqlite_finalize_statements(store);
+    if (store->db && store->inode && !jobq__sqlite_is_same_file(store))
+        remove_wal_of_replaced_file(store);
+
+    sqlite3_close(store->db);
+    /* Forget everything that was cached about the database. */
+    store->schema_cookie = 0;
+    store->polled_data_version = -1;
+    store->db = NULL;
+    store->broken = false;
+    store->queue_cache_insertions = 0;
+}
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
@@ -47,26 +72,6 @@ static void lock_store(sqlite_store *store, bool for_fork)
 static void unlock_store(sqlite_store *store)
 {
     __atomic_store_n(&store->in_use, 0, __ATOMIC_RELEASE);
-}
-
-static void disconnect(sqlite_store *store)
-{
-    jobq__sqlite_finalize_statements(store);
-    /* If the database file was replaced, delete its WAL, which would corrupt the new file. That
-     * must happen before closing, because only this connection's locks prove that the WAL is the
-     * old file's. The checkpoint first saves its content, in case that file was only renamed. */
-    if (store->db && store->inode && !jobq__sqlite_is_same_file(store)) {
-        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-        jobq__sqlite_remove_orphaned_wal(store);
-    }
-
-    sqlite3_close(store->db);
-    /* Forget everything that was cached about the database. */
-    store->schema_cookie = 0;
-    store->polled_data_version = -1;
-    store->db = NULL;
-    store->broken = false;
-    store->queue_cache_insertions = 0;
 }
 
 /* SQLite records its file locks in process memory, so a child that inherited an open connection
@@ -126,7 +131,60 @@ void jobq__sqlite_unregister(sqlite_store *store)
     pthread_mutex_unlock(&stores_lock);
 }
 
-/* ---- the connection -------------------------------------------------------------------------- */
+/* ---- checkpoints and disk space -------------------------------------------------------------- */
+
+/* Whether the WAL has half the size of the free space. A checkpoint at this point stops the WAL's
+ * growth while the database still has room for the pages that are copied into it. */
+static bool is_wal_filling_disk(const sqlite_store *store, int frames)
+{
+    return (uint64_t)frames * FRAME_BYTES >= jobq__sqlite_free_bytes(store) / 2;
+}
+
+/* SQLite calls this after each commit, in place of its automatic checkpoint. A checkpoint delays
+ * the commit that triggers it. Transactions that should be fast, such as pushes and reservations,
+ * therefore set defer_checkpoint, which normally leaves it to a worker that acknowledges jobs. */
+static int checkpoint_if_needed(void *user_data, sqlite3 *db, const char *name, int frames)
+{
+    sqlite_store *store = user_data;
+    const int max_frames = store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES;
+
+    store->wal_frames = frames; /* for grow_reserve_file_if_due */
+    if (frames >= max_frames || is_wal_filling_disk(store, frames))
+        sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
+}
+
+/* A checkpoint lets SQLite reuse the WAL's space. On a full disk no commit succeeds, so
+ * checkpoint_if_needed would never run one. */
+static void checkpoint_if_disk_full(sqlite_store *store)
+{
+    if (store->disk_full && store->db)
+        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    store->disk_full = false;
+}
+
+enum { RESERVE_CHECK_FRAMES = 64 };
+
+/* The reserve file occupies disk space that is released when the disk is nearly full (space.c). It
+ * must grow with the database. To save system calls, its size is checked only when the WAL has
+ * grown or shrunk by RESERVE_CHECK_FRAMES since the last check. */
+static void grow_reserve_file_if_due(sqlite_store *store)
+{
+    if (abs(store->wal_frames - store->reserve_checked_at) < RESERVE_CHECK_FRAMES)
+        return;
+    store->reserve_checked_at = store->wal_frames;
+    jobq__sqlite_grow_reserve_file(store);
+}
+
+/* Makes the check due after a new connection's first commit: any real length of the WAL differs
+ * enough from this negative one. */
+static void reset_reserve_check(sqlite_store *store)
+{
+    store->wal_frames = -RESERVE_CHECK_FRAMES;
+    store->reserve_checked_at = store->wal_frames;
+}
+
+/* ---- connecting ------------------------------------------------------------------------------ */
 
 /* SQLite's busy handler. It sleeps for a random time, so that waiting processes do not retry in
  * step. Returns 1 to try again, or 0 at the call's deadline. */
@@ -182,25 +240,7 @@ static int enable_wal(sqlite_store *store)
                                    "cannot enable write-ahead logging; use a file on a local disk");
 }
 
-/* Replaces SQLite's automatic checkpoint, which copies the WAL into the database and delays the
- * commit that triggers it. Transactions that should be fast, such as pushes and reservations, set
- * defer_checkpoint and use twice the threshold. The checkpoint then normally happens in a
- * transaction in which a worker acknowledges jobs.
- *
- * A checkpoint also runs when the WAL has half the size of the free space. The next transaction can
- * then reuse the WAL, and the database still has room for the pages that are copied into it. */
-static int checkpoint_if_needed(void *user_data, sqlite3 *db, const char *name, int frames)
-{
-    sqlite_store *store = user_data;
-
-    store->wal_frames = frames;
-    if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES) ||
-        (uint64_t)frames * FRAME_BYTES >= jobq__sqlite_free_bytes(store) / 2)
-        sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-    return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
-}
-
-static int configure_and_ensure_schema(sqlite_store *store, bool may_create)
+static int configure_and_ensure_schema(sqlite_store *store, bool may_migrate)
 {
     int rc;
 
@@ -215,16 +255,13 @@ static int configure_and_ensure_schema(sqlite_store *store, bool may_create)
         return rc;
 
     sqlite3_wal_hook(store->db, checkpoint_if_needed, store);
-    /* jobq__sqlite_leave checks the reserve file when these two differ by RESERVE_CHECK_FRAMES. The
-     * negative start makes that true as soon as the first commit sets wal_frames. */
-    store->wal_frames = store->reserve_checked_at = -RESERVE_CHECK_FRAMES;
+    reset_reserve_check(store);
     rc = jobq__sqlite_set_sync(store, store->full_sync);
     if (rc == 0)
         rc = jobq__sqlite_remember_inode(store);
     if (rc < 0)
         return rc;
-    return store->migrate || may_create ? jobq__sqlite_migrate(store)
-                                        : jobq__sqlite_check_schema(store);
+    return may_migrate ? jobq__sqlite_migrate(store) : jobq__sqlite_check_schema(store);
 }
 
 /* Creating or migrating the schema needs the write lock. The application's own open transaction may
@@ -242,9 +279,9 @@ static int setup_locked_error(const sqlite_store *store)
         store->path);
 }
 
-static int connect_to_file(sqlite_store *store, bool may_create)
+static int connect_to_file(sqlite_store *store, bool may_migrate)
 {
-    int rc = jobq__sqlite_prepare_file(store, store->migrate || may_create);
+    int rc = jobq__sqlite_prepare_file(store, may_migrate);
 
     if (rc < 0)
         return rc;
@@ -252,7 +289,7 @@ static int connect_to_file(sqlite_store *store, bool may_create)
     if (sqlite3_open_v2(store->path, &store->db, OPEN_FLAGS, jobq__sqlite_vfs()))
         rc = jobq__sqlite_error(store, "opening the database");
     else
-        rc = configure_and_ensure_schema(store, may_create);
+        rc = configure_and_ensure_schema(store, may_migrate);
     return rc == JOBQ_EBUSY ? setup_locked_error(store) : rc;
 }
 
@@ -265,26 +302,29 @@ static int create_in_memory(sqlite_store *store)
     return jobq__sqlite_migrate(store);
 }
 
-static int connect_store(sqlite_store *store, bool may_create)
+static int connect_store(sqlite_store *store, bool force_migration)
 {
-    const int rc = store->in_memory ? create_in_memory(store) : connect_to_file(store, may_create);
+    const bool may_migrate = store->migrate || force_migration;
+    const int rc = store->in_memory ? create_in_memory(store) : connect_to_file(store, may_migrate);
 
     if (rc < 0)
         disconnect(store);
     return rc;
 }
 
+/* ---- the start and end of a call ------------------------------------------------------------- */
+
 /* Locks the store, sets the call's deadline and connects if necessary. After an error the store is
- * unlocked again. With `may_create`, the file and the tables are created even if automatic
+ * unlocked again. With `force_migration`, the file and the tables are created even if automatic
  * migration is off. */
-static int enter(sqlite_store *store, bool may_create)
+static int enter(sqlite_store *store, bool force_migration)
 {
     int rc = 0;
 
     lock_store(store, /* for_fork */ false);
     store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
     if (!store->db)
-        rc = connect_store(store, may_create);
+        rc = connect_store(store, force_migration);
     else if (!jobq__sqlite_is_same_file(store)) /* writes would succeed and then be lost */
         rc = jobq__sqlite_file_replaced_error(store, SQLITE_OK);
     if (rc < 0)
@@ -296,37 +336,36 @@ static int enter(sqlite_store *store, bool may_create)
 
 int jobq__sqlite_enter(sqlite_store *store)
 {
-    return enter(store, /* may_create */ false);
+    return enter(store, /* force_migration */ false);
+}
+
+static void disconnect_keeping_error(sqlite_store *store)
+{
+    struct jobq_error saved;
+
+    jobq__error_save(&saved);
+    disconnect(store);
+    jobq__error_restore(&saved);
 }
 
 /* Ends a call: unlocks the store and returns `rc`. It first acts on the flags disk_full and broken,
  * which an error during the call may have set (error.c). */
 int jobq__sqlite_leave(sqlite_store *store, int rc)
 {
-    /* A checkpoint lets SQLite reuse the WAL's space. It normally follows a commit, but on a full
-     * disk no commit succeeds. */
-    if (store->disk_full && store->db)
-        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-    store->disk_full = false;
-    if (rc == 0 && store->db &&
-        abs(store->wal_frames - store->reserve_checked_at) >= RESERVE_CHECK_FRAMES) {
-        store->reserve_checked_at = store->wal_frames;
-        jobq__sqlite_grow_reserve_file(store);
-    }
-    if (store->broken && !store->in_memory) {
-        struct jobq_error saved;
-
-        jobq__error_save(&saved);
-        disconnect(store);
-        jobq__error_restore(&saved);
-    }
+    checkpoint_if_disk_full(store);
+    if (rc == 0 && store->db)
+        grow_reserve_file_if_due(store);
+    if (store->broken && !store->in_memory)
+        disconnect_keeping_error(store); /* the next call reconnects */
     unlock_store(store);
     return rc;
 }
 
+/* ---- operations ------------------------------------------------------------------------------ */
+
 int jobq__sqlite_schema(void *store)
 {
-    const int rc = enter(store, /* may_create */ true);
+    const int rc = enter(store, /* force_migration */ true);
 
     return rc < 0 ? rc : jobq__sqlite_leave(store, jobq__sqlite_migrate(store));
 }

@@ -5,11 +5,15 @@
  * children ("revokes" them), sends the waiting jobs to the least loaded children, and returns jobs
  * that have waited too long to the store.
  *
- * Terms:
- * - An exclusive job runs alone in its child, whereas async jobs run concurrently.
- * - child->slot is the child's shared memory. It has a ring buffer for jobs, and an overflow buffer
- *   for one large payload.
- * - A write-ahead is a store write that must precede a job's start (write_ahead.h).
+ * A fetched job (jobq__inflight) waits in the list jobs->prefetched, and moves to child->assigned
+ * when it is sent. It travels through child->slot, shared memory with a ring buffer for jobs and an
+ * overflow buffer for one large payload. A child runs either one "exclusive" job or several async
+ * jobs at a time. It can be sent more jobs than that, which are then "queued" in the child.
+ *
+ * Some jobs need a "write-ahead" before they are sent. For example, the store must first record the
+ * start of a job with tries=1, or the job could run again after a crash. Such a job stays in
+ * jobs->prefetched with has_room_in_child set, and a child keeps room for it until the write is
+ * done (write_ahead.h).
  */
 #include "worker/scheduler/assign.h"
 
@@ -18,12 +22,8 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* A "draining" child receives no new jobs, so that it becomes empty for an exclusive job. That job
- * may reach the prefetch timeout first and be returned to the store. The child then keeps draining
- * for this long, so that it has room when the job is fetched again. */
-enum { DRAIN_MS = 1000 };
-
-static void check_children_by(jobq__scheduler *scheduler, int64_t at_ms)
+/* Makes the dispatcher run its next iteration no later than at_ms. */
+static void wake_dispatcher_by(jobq__scheduler *scheduler, int64_t at_ms)
 {
     if (scheduler->input.deadlines.children_at_ms == 0 ||
         at_ms < scheduler->input.deadlines.children_at_ms)
@@ -54,8 +54,8 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     delivery->number = take_delivery_number(scheduler, child);
     delivery->slot = (uint32_t)(child - scheduler->children);
-    /* Update the shared-memory delivery table before the ring, so that a replacement dispatcher
-     * finds every assigned job. */
+    /* `delivery` is in shared memory. Mark it before sending, so that if the dispatcher crashes in
+     * between, its replacement knows that the child may have the job. */
     atomic_store(&delivery->state, JOBQ__DELIVERY_ASSIGNED);
     if (!jobq__message_write(scheduler, child, inflight)) {
         atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
@@ -86,55 +86,74 @@ static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__i
     return best;
 }
 
-/* Ends the job and returns true if its body was lost with a previous dispatcher or does not fit the
- * overflow buffer. */
+/* Returns true if the job cannot be sent to any child, after requeuing or failing it. */
 static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (!inflight->record) {
+    if (!inflight->record) { /* the payload was in the memory of a dispatcher that has crashed */
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
         return true;
     }
-    if (!jobq__message_is_large(inflight) ||
-        inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
-        return false;
-    jobq__inflight_set_error_message(inflight,
-                                     "the payload is too large to pass to a child process");
-    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
-    return true;
+    if (jobq__message_is_large(inflight) &&
+        inflight->record->body.n > scheduler->worker->shared.body_buffer_size) {
+        jobq__inflight_set_error_message(inflight,
+                                         "the payload is too large to pass to a child process");
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
+        return true;
+    }
+    return false;
 }
 
-/* Chooses a child and sends it the job. If the job needs a write-ahead first, or an earlier job for
- * the same child is waiting for one, the child only keeps room for it (child->planned), and the job
- * is sent in a later iteration. Returns false if no child accepts the job. */
+/* Counts the job in the child's load for the rest of this iteration, without sending it. */
+static void keep_room_in_child(jobq__child_state *child, const jobq__inflight *inflight)
+{
+    if (child->planned == 0)
+        child->planned_concurrency = inflight->delivery->concurrency;
+    child->planned++;
+}
+
+/* Excludes a child whose buffers are full for the rest of this iteration.
+ *
+ * A child first reports a result, which wakes the dispatcher, and then frees that job's buffer
+ * space. If the child could run another job, the dispatcher has come between these two steps.
+ * Nothing would wake it again, so it retries in 1 ms. */
+static void skip_full_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    child->full = true;
+    if (child->assigned.count < jobq__demand_concurrency(child))
+        wake_dispatcher_by(scheduler, scheduler->now_ms + 1);
+}
+
+/* Sends the job to a child, or keeps room there until a later iteration. Returns false if no child
+ * accepts the job. */
 static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child;
 
     while ((child = choose_child(scheduler, inflight)) != NULL) {
-        if (jobq__write_ahead_request(scheduler, inflight) || child->planned > 0) {
-            if (child->planned == 0)
-                child->planned_concurrency = inflight->delivery->concurrency;
-            child->planned++;
+        const bool awaits_write_ahead = jobq__write_ahead_request(scheduler, inflight);
+        const bool would_overtake_waiting_job = child->planned > 0;
+        const bool must_wait = awaits_write_ahead || would_overtake_waiting_job;
+
+        inflight->has_room_in_child = must_wait;
+        if (must_wait) {
+            keep_room_in_child(child, inflight);
             return true;
         }
-        /* jobq__write_ahead_request has set this flag, but the job does not have to wait. */
-        inflight->has_room_in_child = false;
         if (send_to_child(scheduler, child, inflight))
             return true;
-        child->full = true;
-        /* The child has room for a job, so it is about to free its buffers. It does that just after
-         * reporting a result and does not wake the dispatcher again, so retry in 1 ms. */
-        if (child->assigned.count < jobq__demand_concurrency(child))
-            check_children_by(scheduler, scheduler->now_ms + 1);
+        skip_full_child(scheduler, child);
     }
     return false;
 }
 
-/* Chooses a child to empty for a waiting exclusive job: the one that is draining already, or else
- * the one with the fewest async jobs. A child that kept receiving async jobs might never become
- * empty. */
+/* An exclusive job needs an empty child, but children that keep receiving async jobs may never be
+ * empty. One child therefore "drains": it receives no new jobs. This function chooses the child
+ * that is draining already, or else the one with the fewest async jobs. */
 static void drain_one_child(jobq__scheduler *scheduler)
 {
+    /* The exclusive job may wait too long and be returned to the store. The child keeps draining
+     * for this long, so that it has room when the job is fetched again. */
+    enum { DRAIN_MS = 1000 };
     jobq__child_state *best = NULL;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
@@ -158,6 +177,7 @@ static void drain_one_child(jobq__scheduler *scheduler)
  * exclusive job. */
 static void assign_prefetched(jobq__scheduler *scheduler)
 {
+    const bool has_async_handlers = scheduler->worker->shared.concurrency > 1;
     bool exclusive_waits = false;
     jobq__inflight *next;
 
@@ -167,7 +187,8 @@ static void assign_prefetched(jobq__scheduler *scheduler)
         next = inflight->next;
         if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
-        /* A store call has failed since the fetch, so another worker may have this job by now. */
+        /* If a store call has failed since the fetch, another worker may have the job by now. A job
+         * that must not run twice is then fetched again, with the others to keep their order. */
         if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
             jobq__jobs_requeue_prefetched(scheduler);
             return;
@@ -175,13 +196,31 @@ static void assign_prefetched(jobq__scheduler *scheduler)
         if (assign(scheduler, inflight)) {
             if (exclusive)
                 scheduler->demand->draining = NULL;
-            continue;
-        }
-        if (!exclusive || scheduler->worker->shared.concurrency <= 1)
+        } else if (exclusive && has_async_handlers) {
+            exclusive_waits = true;
+            drain_one_child(scheduler);
+        } else {
             return;
-        exclusive_waits = true;
-        drain_one_child(scheduler);
+        }
     }
+}
+
+static void wake_children_with_new_jobs(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].needs_wakeup)
+            jobq__slot_wake(scheduler->children[i].slot);
+}
+
+/* Suppose that a write-ahead has recorded a job's start, but the child that kept room for the job
+ * has exited. The record must be withdrawn while the job waits for another child. Otherwise the
+ * death of this worker would count as a crash of a job that never ran. */
+static void withdraw_starts_of_waiting_jobs(jobq__scheduler *scheduler)
+{
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+         inflight = inflight->next)
+        if (!inflight->has_room_in_child)
+            jobq__jobs_unmark_running(scheduler, inflight);
 }
 
 /* ---- revoking -------------------------------------------------------------------------------- */
@@ -238,22 +277,22 @@ static void revoke_from_slow_or_unavailable(jobq__scheduler *scheduler)
     }
 }
 
-/* Revokes half of the waiting jobs of the child that has the most, so that assign_prefetched can
- * give them to an idle child. A child is skipped if its running_ms is 0, because it is then about
- * to start another job or has just started one. */
+/* Revokes half of the queued jobs of the child that has the most, so that assign_prefetched can
+ * give them to an idle child. running_ms is how long a child has been fully occupied. At 0, the
+ * child is just starting a job, and keeps its queued ones. */
 static void rebalance_to_idle_child(jobq__scheduler *scheduler)
 {
-    jobq__child_state *from = NULL;
+    jobq__child_state *busiest = NULL;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
         if (child->running_ms > 0 &&
-            (!from || jobq__demand_queued(child) > jobq__demand_queued(from)))
-            from = child;
+            (!busiest || jobq__demand_queued(child) > jobq__demand_queued(busiest)))
+            busiest = child;
     }
-    if (from)
-        revoke_newest(scheduler, from, (jobq__demand_queued(from) + 1) / 2);
+    if (busiest)
+        revoke_newest(scheduler, busiest, (jobq__demand_queued(busiest) + 1) / 2);
 }
 
 typedef struct {
@@ -319,7 +358,7 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
     if (scheduler->now_ms >= deadline_ms)
         return_prefetched(scheduler);
     else
-        check_children_by(scheduler, deadline_ms);
+        wake_dispatcher_by(scheduler, deadline_ms);
 }
 
 void jobq__assign_jobs(jobq__scheduler *scheduler)
@@ -329,15 +368,8 @@ void jobq__assign_jobs(jobq__scheduler *scheduler)
         rebalance_to_idle_child(scheduler);
 
     assign_prefetched(scheduler);
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        if (scheduler->children[i].needs_wakeup)
-            jobq__slot_wake(scheduler->children[i].slot);
+    wake_children_with_new_jobs(scheduler);
 
-    /* A write-ahead may have reported a job as running that now has to wait. Withdraw the report,
-     * or the death of this worker would count as a crash of that job. */
-    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
-         inflight = inflight->next)
-        if (!inflight->has_room_in_child)
-            jobq__jobs_unmark_running(scheduler, inflight);
+    withdraw_starts_of_waiting_jobs(scheduler);
     enforce_prefetch_timeout(scheduler);
 }

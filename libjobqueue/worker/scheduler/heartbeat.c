@@ -4,8 +4,10 @@
  * renewal also lists the running jobs, which count as crashed if the lease expires.
  *
  * A renewal also carries the status that operators see: memory, child processes and current jobs.
- * An "inline" worker has no children and runs handlers itself. In other workers, the master process
- * supervises the children, and child->slot is a child's shared memory.
+ *
+ * An "inline" worker runs handlers itself. Any other worker has child processes for that, a master
+ * process that supervises them, and a dispatcher process that runs this code. They share memory:
+ * child->slot for each child, and control_block for the whole worker.
  */
 #include "worker/scheduler/heartbeat.h"
 
@@ -26,6 +28,7 @@
 
 enum {
     MEMORY_MAX_AGE_MS = 1000,
+    RENEWALS_PER_LEASE = 3,
     MIN_UNRESPONSIVE_MS = 2000, /* an idle master runs once a second */
     MAX_CHILDREN = 1024         /* the maximum of the option `processes` */
 };
@@ -74,57 +77,69 @@ static int64_t measure_memory(const jobq__scheduler *scheduler)
     return heartbeat->memory_bytes;
 }
 
+/* Converts a job's start from the monotonic clock to the store's. The time comes from shared
+ * memory, which a handler can corrupt, so an impossible value is replaced by the current time. */
+static int64_t start_in_store_time(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
+                                   int64_t started_ms)
+{
+    if (started_ms < delivery->delivered_mono_ms || started_ms > scheduler->now_ms)
+        started_ms = scheduler->now_ms;
+    return delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms);
+}
+
 /* Adds a job to the status, unless it is an internal one that runs a `failed` callback. `step` is
- * the named part of its handler that is running, if any. `started_ms` is monotonic. It is checked
- * because it comes from shared memory, which a handler can corrupt. */
+ * the named part of its handler that is running, if any. */
 static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_status *status,
                             const jobq__delivery *delivery, int64_t started_ms, int64_t pid,
                             jobq_running_step step)
 {
     if (delivery->is_hook_job)
         return;
-    if (started_ms < delivery->delivered_mono_ms || started_ms > scheduler->now_ms)
-        started_ms = scheduler->now_ms;
-    status->jobs[status->job_count++] = (jobq_running_job){
-        .id = delivery->id,
-        .name = delivery->name,
-        .queue = delivery->queue,
-        .pid = pid,
-        .step = step,
-        .started_at_ms = delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms)};
+    status->jobs[status->job_count++] =
+        (jobq_running_job){.id = delivery->id,
+                           .name = delivery->name,
+                           .queue = delivery->queue,
+                           .pid = pid,
+                           .step = step,
+                           .started_at_ms = start_in_store_time(scheduler, delivery, started_ms)};
 }
 
-/* Adds the child's running jobs to the status. status->jobs[i].step points into steps[i]. */
+/* Adds the child's running jobs to the status. Their steps are copied out of shared memory into
+ * `step_buffers`, which has an element for each of status->jobs. */
 static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_status *status,
-                              const jobq__child_state *child, jobq__step_report *steps)
+                              const jobq__child_state *child, jobq__step_report *step_buffers)
 {
     for (const jobq__inflight *inflight = child->assigned.first; inflight;
          inflight = inflight->next) {
         const uint64_t number = inflight->delivery->number;
-        const jobq__run *run = jobq__slot_delivery_state(child->slot, number) == JOBQ__RUNNING
-                                   ? jobq__slot_find(child->slot, number)
-                                   : NULL;
+        const jobq__run *run;
 
+        if (jobq__slot_delivery_state(child->slot, number) != JOBQ__RUNNING)
+            continue;
+        run = jobq__slot_find(child->slot, number);
         if (run && status->job_count < JOBQ_MAX_RUNNING_JOBS)
             add_running_job(scheduler, status, inflight->delivery, atomic_load(&run->started_ms),
                             atomic_load(&child->slot->pid),
-                            jobq__slot_read_step(run, number, &steps[status->job_count]));
+                            jobq__slot_read_step(run, number, &step_buffers[status->job_count]));
     }
 }
 
+/* The master updates master_round_ms in each iteration of its loop. */
 static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 {
     const int64_t age_ms =
         scheduler->now_ms - atomic_load(&scheduler->control_block->master_round_ms);
 
     return scheduler->children && age_ms > MIN_UNRESPONSIVE_MS &&
-           age_ms > scheduler->settings->lease_ms / 3;
+           age_ms > scheduler->settings->lease_ms / RENEWALS_PER_LEASE;
 }
 
-static void update_status(jobq__scheduler *scheduler, const jobq__inflight *current, int64_t pid)
+/* Returns the encoded status, which is valid until the next call. */
+static jobq_slice encode_status(jobq__scheduler *scheduler, const jobq__inflight *current,
+                                int64_t pid)
 {
     int64_t child_pids[MAX_CHILDREN];
-    jobq__step_report steps[JOBQ_MAX_RUNNING_JOBS];
+    jobq__step_report step_buffers[JOBQ_MAX_RUNNING_JOBS];
     jobq__worker_status status = {.memory_bytes = measure_memory(scheduler),
                                   .child_pids = child_pids,
                                   .child_capacity = MAX_CHILDREN,
@@ -136,12 +151,13 @@ static void update_status(jobq__scheduler *scheduler, const jobq__inflight *curr
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
-        add_jobs_of_child(scheduler, &status, child, steps);
+        add_jobs_of_child(scheduler, &status, child, step_buffers);
         if (jobq__child_is_live(child) && status.child_count < status.child_capacity)
             child_pids[status.child_count++] = atomic_load(&child->slot->pid);
     }
     scheduler->heartbeat->status.n = 0;
     jobq__worker_status_write(&status, &scheduler->heartbeat->status);
+    return slice_of(&scheduler->heartbeat->status);
 }
 
 /* ---- renewing -------------------------------------------------------------------------------- */
@@ -158,28 +174,74 @@ static void mark_all_jobs_lost(jobq__scheduler *scheduler)
             jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
 }
 
-/* Starts or continues an outage, and notes whether only renewals have failed in it. Returns rc. */
-static int handle_failed_renewal(jobq__scheduler *scheduler, int rc)
+/* An outage starts when a store call fails, and makes the worker back off (outage.h). Returns
+ * whether there is one in which a call other than a renewal has failed. */
+static bool have_other_calls_failed(const jobq__scheduler *scheduler)
 {
-    const bool renewals_only =
-        scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only;
+    return scheduler->input.outage.failures != 0 && !scheduler->outage->renewals_only;
+}
+
+static void record_failed_renewal(jobq__scheduler *scheduler, int rc)
+{
+    const bool renewals_only = !have_other_calls_failed(scheduler);
 
     jobq__outage_record_failure(scheduler, rc);
     scheduler->outage->renewals_only = renewals_only;
-    scheduler->input.outage.renewable = false;
-    return rc;
+    scheduler->input.outage.renewable = false; /* the next renewal waits for the backoff */
 }
 
-/* A successful renewal ends an outage only if nothing but renewals had failed. Otherwise the
- * backoff continues for the other calls, and `renewable` exempts further renewals from it. */
-static void handle_successful_renewal(jobq__scheduler *scheduler, int64_t store_ms)
+/* A successful renewal does not prove that other calls work. If fetches time out, for example, the
+ * outage continues. Renewals are then exempt from its backoff, so that the lease does not
+ * expire. */
+static void record_successful_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
-    if (scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only) {
+    if (have_other_calls_failed(scheduler)) {
+        jobq__scheduler_set_clock(scheduler, store_ms);
+        scheduler->input.outage.renewable = true;
+    } else {
         jobq__outage_record_success(scheduler, store_ms);
-        return;
     }
-    jobq__scheduler_set_clock(scheduler, store_ms);
-    scheduler->input.outage.renewable = true;
+}
+
+/* Adds the running jobs to the renewal. write_ahead.c keeps track of those that children run, and
+ * lists them in its own buffer. */
+static void list_running_jobs(jobq__scheduler *scheduler, const jobq__inflight *current,
+                              jobq_renewal *renewal)
+{
+    size_t count = jobq__write_ahead_list_running(scheduler);
+
+    if (current && count < scheduler->jobs->capacity)
+        scheduler->write_ahead->running[count++] = current->delivery->token;
+    renewal->running = scheduler->write_ahead->running;
+    renewal->running_count = count;
+}
+
+static void describe_worker(jobq__scheduler *scheduler, const jobq__inflight *current,
+                            jobq_renewal *renewal)
+{
+    renewal->pid = scheduler->children ? scheduler->worker->master_pid : getpid();
+    renewal->status = encode_status(scheduler, current, renewal->pid);
+    renewal->host = jobq__slice_text(scheduler->heartbeat->host);
+    renewal->queues = slice_of(&scheduler->heartbeat->queues);
+    renewal->handlers = slice_of(&scheduler->heartbeat->handlers);
+    renewal->schedules = slice_of(&scheduler->heartbeat->schedules);
+    renewal->label = jobq__slice_text(scheduler->settings->name);
+    renewal->processes = atomic_load(&scheduler->control_block->processes);
+}
+
+/* Notes that the store's record of this worker is up to date. */
+static void mark_as_sent(jobq__scheduler *scheduler)
+{
+    scheduler->registered = true;
+    scheduler->jobs->running_list_changed = false;
+    scheduler->jobs->running_list_is_stale = false;
+    scheduler->heartbeat->sent_ms = scheduler->now_ms;
+}
+
+static void schedule_next_renewal(jobq__scheduler *scheduler)
+{
+    scheduler->input.deadlines.renew_at_ms =
+        scheduler->now_ms + jobq__max(scheduler->input.lease_ms / RENEWALS_PER_LEASE, 1);
 }
 
 /* Renews the lease for lease_ms. `current` is the job that an inline worker is running or about to
@@ -188,42 +250,33 @@ static void handle_successful_renewal(jobq__scheduler *scheduler, int64_t store_
 int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
                          const jobq__inflight *current)
 {
-    jobq_renewal renewal = {
-        .worker = scheduler->id, .lease_ms = lease_ms, .running = scheduler->write_ahead->running};
-    const bool is_registration = !scheduler->registered;
+    jobq_renewal renewal = {.worker = scheduler->id, .lease_ms = lease_ms};
+    const bool was_registered = scheduler->registered;
     int rc;
 
-    renewal.running_count = jobq__write_ahead_list_running(scheduler);
-    if (current && renewal.running_count < scheduler->jobs->capacity)
-        scheduler->write_ahead->running[renewal.running_count++] = current->delivery->token;
-    renewal.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
-    update_status(scheduler, current, renewal.pid);
-    renewal.host = jobq__slice_text(scheduler->heartbeat->host);
-    renewal.queues = slice_of(&scheduler->heartbeat->queues);
-    renewal.handlers = slice_of(&scheduler->heartbeat->handlers);
-    renewal.schedules = slice_of(&scheduler->heartbeat->schedules);
-    renewal.label = jobq__slice_text(scheduler->settings->name);
-    renewal.status = slice_of(&scheduler->heartbeat->status);
-    renewal.processes = atomic_load(&scheduler->control_block->processes);
+    list_running_jobs(scheduler, current, &renewal);
+    describe_worker(scheduler, current, &renewal);
 
+    /* The call may block, which the master must not mistake for a hung dispatcher. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
-    if (rc < 0 && rc != JOBQ_ELEASE)
-        return handle_failed_renewal(scheduler, rc);
+    if (rc < 0 && rc != JOBQ_ELEASE) {
+        record_failed_renewal(scheduler, rc);
+        return rc;
+    }
 
-    handle_successful_renewal(scheduler, renewal.now_ms);
-    if (rc == 0)
+    record_successful_renewal(scheduler, renewal.now_ms);
+    mark_as_sent(scheduler);
+    if (!current) /* a renewal for one job is in addition to the periodic ones */
+        schedule_next_renewal(scheduler);
+
+    if (rc == 0) {
+        /* The reply reveals new pause, restart and cancel requests, and whether the store and the
+         * worker disagree on the number of reserved jobs. */
         jobq__control_record_version(scheduler, renewal.control_version);
-    scheduler->registered = true;
-    scheduler->jobs->running_list_changed = scheduler->jobs->running_list_is_stale = false;
-    scheduler->heartbeat->sent_ms = scheduler->now_ms;
-    if (!current)
-        scheduler->input.deadlines.renew_at_ms =
-            scheduler->now_ms + jobq__max(scheduler->input.lease_ms / 3, 1);
-
-    if (rc == JOBQ_ELEASE && !is_registration)
-        mark_all_jobs_lost(scheduler);
-    else if (rc == 0)
         jobq__reconcile_compare_counts(scheduler, renewal.reserved);
+    } else if (rc == JOBQ_ELEASE && was_registered) {
+        mark_all_jobs_lost(scheduler);
+    }
     return rc;
 }

@@ -2,7 +2,8 @@
 """Decides from their signatures which arguments the function and the undo of a step receive.
 
 job.step() (see steps.py) calls a function and stores its result. The step's undo is a second
-function, which reverses the first. Either can ask for the Step object as its first argument:
+function, which reverses the first. Either can ask for the Step object as its first argument, for
+example to read step.cursor, the position that an earlier attempt has saved:
 
     def export(step: Step[int], path): ...  # by annotation; int is the type of step.cursor
     lambda step: ...                        # by name, if the caller gave no argument for it
@@ -13,7 +14,6 @@ from __future__ import annotations
 
 import inspect
 import typing
-from contextlib import suppress
 from typing import Any
 
 from ._annotations import Scope, function_scope, signature
@@ -21,36 +21,40 @@ from ._arguments import Conversion
 from ._callbacks import is_async, reject_generator
 
 
+def _signature_and_scope(function: Any, step_class: type) -> tuple[inspect.Signature | None, Scope]:
+    """Returns the signature, if any, and the scope in which string annotations are evaluated."""
+    if isinstance(function, type):  # a class never takes the Step
+        return None, Scope(function)
+    try:
+        return signature(function), function_scope(function)
+    except ValueError:  # some built-in functions have no signature, so any scope will do
+        return None, Scope(step_class)
+
+
 class StepFunction:
-    """A function with its arguments. `step_class` is Step, whose module imports this one."""
+    """A function with its arguments. `step_class` is Step, passed to avoid a circular import."""
 
     def __init__(self, name: str, function: Any, args: Any, kwargs: Any, step_class: type) -> None:
         if not callable(function):
             raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
         self.name, self.function, self.args, self.kwargs = name, function, args, kwargs
-        # Converts step.cursor, the saved position. It is None unless the function takes the Step.
+        self._takes_step = False
+        # Encodes and decodes step.cursor. It is None unless the function takes the Step.
         self.cursor: Conversion | None = None
 
-        self._signature: inspect.Signature | None = None
-        self._scope = Scope(function if isinstance(function, type) else step_class)
-        if not isinstance(function, type):
-            with suppress(ValueError):  # some built-in functions have no signature
-                self._signature, self._scope = signature(function), function_scope(function)
+        self._signature, self._scope = _signature_and_scope(function, step_class)
         parameters = self._signature.parameters if self._signature else None
         self._first_parameter = next(iter(parameters.values())) if parameters else None
 
-        annotation = None
-        with suppress(TypeError):  # for example, a class that only type checkers import
-            annotation = self._first_parameter and self._scope.evaluate(
-                self._first_parameter.annotation
-            )
-        if (typing.get_origin(annotation) or annotation) is step_class:
+        annotation = self._first_annotation()
+        if (typing.get_origin(annotation) or annotation) is step_class:  # Step or Step[T]
             self._enable_step_parameter(*typing.get_args(annotation))
         elif self._has_plain_step_parameter() and self._binding_error():
+            # The caller's arguments alone do not fit, so `step` is not one of them.
             self._enable_step_parameter()
 
     def __call__(self, step: object) -> Any:
-        if self.cursor:
+        if self._takes_step:
             return self.function(step, *self.args, **self.kwargs)
         return self.function(*self.args, **self.kwargs)
 
@@ -71,7 +75,8 @@ class StepFunction:
         if is_async(self.function) and not may_be_async:
             raise TypeError(f"{role} is async; await astep(), acall() or acall_all()")
 
-        # `lambda step: ...` gets the Step, unless `step` is an ordinary parameter of `forward`.
+        # An undo `lambda step: ...` normally gets the Step. But if it reverses a call such as
+        # `advance(5)` of `def advance(step)`, the name is a coincidence, and the undo gets the 5.
         is_ordinary_parameter = forward is not None and forward._has_own_argument_named_step()
         if self._has_plain_step_parameter() and not is_ordinary_parameter:
             self._enable_step_parameter()
@@ -84,8 +89,17 @@ class StepFunction:
                 raise TypeError(f"{role} must take {expected}: {mismatch}")
 
     def _enable_step_parameter(self, cursor_type: Any = Any) -> None:
-        """Makes calls pass the Step first. Having a `cursor` conversion is what marks that."""
+        self._takes_step = True
         self.cursor = Conversion(f'step "{self.name}"', "cursor", cursor_type, self._scope)
+
+    def _first_annotation(self) -> Any:
+        """Returns the evaluated annotation of the first parameter, or None if it is unknown."""
+        if self._first_parameter is None:
+            return None
+        try:
+            return self._scope.evaluate(self._first_parameter.annotation)
+        except TypeError:  # for example, a class that only type checkers import
+            return None
 
     def _has_plain_step_parameter(self) -> bool:
         """Whether the first parameter is `step`, with no annotation, default or keyword value."""
@@ -100,14 +114,15 @@ class StepFunction:
             self._first_parameter
             and self._first_parameter.name == "step"
             and self.args
-            and not self.cursor
+            and not self._takes_step
         )
 
     def _binding_error(self) -> str | None:
         """Returns why the arguments do not fit the parameters, or None."""
+        step_placeholder = [None] if self._takes_step else []
         try:
             if self._signature:
-                self._signature.bind(*([None] if self.cursor else []), *self.args, **self.kwargs)
+                self._signature.bind(*step_placeholder, *self.args, **self.kwargs)
         except TypeError as error:
             return str(error)
         return None

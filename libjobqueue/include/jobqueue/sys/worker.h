@@ -15,10 +15,11 @@
  *
  * A worker runs inline, in the calling process, or as a pool. In a pool, the master process
  * supervises, the dispatcher process makes the store calls, and children run the loop above.
+ * Children are forked with the application already loaded, unless the option `preload` is false.
  *
- * To settle a job is to record the outcome of its attempt. A job is interrupted when a timeout, or
- * a forced stop or cancellation, ends its handler early. The resolver is the binding's callback
- * that finds handlers for job names that were not registered.
+ * To settle a job is to record the outcome of its attempt; DONE, FAILED and so on stand for the
+ * JOBQ_OUTCOME_* values. A job is interrupted when a timeout, or a forced stop or cancellation,
+ * ends its handler early.
  */
 #ifndef JOBQUEUE_SYS_WORKER_H
 #define JOBQUEUE_SYS_WORKER_H
@@ -29,7 +30,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* ---- handlers, listeners and callbacks ------------------------------------------------------- */
+/* ---- setup ----------------------------------------------------------------------------------- */
 
 /* Makes the worker obey all restart requests since `mark`. Read the mark with
  * jobq_queue_restart_mark before loading the application, so that a restart requested during
@@ -39,14 +40,29 @@ JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mar
 /* Replaces the handle that was given to jobq_worker_new. The worker must not be running.
  * @since 0.1 */
 JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
+
+/* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
+ * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork callbacks.
+ * @since 0.1 */
+JOBQ_API bool jobq_worker_is_spawned(void);
+
+/* Names the program that starts this interpreter again, for children and pools. `path` is copied.
+ * Does nothing on Linux, which knows the original command. Not thread-safe. @since 0.1 */
+JOBQ_API void jobq_worker_set_interpreter(const char *path);
+
+/* ---- handlers -------------------------------------------------------------------------------- */
+
 /* Names the queue to which the jobs of the last registered handler are pushed. A worker that is
  * started without a list of queues logs a note if it does not serve that queue. Call it at most
  * once after jobq_worker_handle has succeeded. @since 0.1 */
 JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue);
-/* Declares that handlers from the resolver have options of their own. The caller must then call
- * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
- * worker starts. @since 0.1 */
+
+/* A binding may have a "resolver", which finds handlers for job names that were not registered, for
+ * example by loading a class of that name. Call this before the worker starts if such handlers have
+ * options of their own. Then call jobq_worker_set_resolved_options each time the resolver finds a
+ * handler. @since 0.1 */
 JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
+
 /* Reports the options of the handler that the resolver found for the current job or failure hook.
  * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
  * async_concurrency has no effect.
@@ -57,43 +73,57 @@ JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
  * delivered again with the right options. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                               const jobq_conf *conf);
+
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
  * hook, a handler with the same name and another version also matches. */
 JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job);
+
 /* Returns the outcome of a job that has no handler: JOBQ_OUTCOME_UNSUPPORTED_VERSION if any version
  * of its name is registered, and otherwise JOBQ_OUTCOME_UNKNOWN_NAME. @since 0.1 */
 JOBQ_API jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker,
                                                           jobq_slice name);
+
 /* Returns whether the options `dont_retry` and `retry_on` allow a retry after the job's exception.
  * `is_instance` reports whether `exception` has the named class or a subclass of it. `requested`
  * means that the exception asks for a retry, so that `retry_on` need not list it. @since 0.1 */
 JOBQ_API bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
                                     bool (*is_instance)(void *exception, const char *class_name),
                                     void *exception, bool requested);
+
 /* Returns whether the job's handler has the option maps=object, with which PHP decodes the maps in
  * a payload as objects instead of arrays. */
 JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job);
+
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks);
+
+/* ---- event listeners ------------------------------------------------------------------------- */
+
 /* Subscribes to an event of events.h. Only subscribed events are delivered to the children. Returns
  * 0, or JOBQ_EINVAL for an unknown event. */
 JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
-/* Call this while handling the `looping` event to keep this process from starting jobs until the
- * next such event. Its unstarted jobs are requeued within a second. If all processes veto, the
- * queues count as empty, and a worker with the option `stop_when_empty` exits. Has no effect at
- * other times. @since 0.1 */
-JOBQ_API void jobq_worker_veto(jobq_worker *worker);
-/* Reports that something which this process needs for all jobs has failed, such as a `looping`
- * listener (rule M2 in doc/reference/behaviour.md). It starts no job until the next `looping`
- * event, which follows a backoff.
+
+/* Keeps this process from starting jobs until its next `looping` event, for example in maintenance
+ * mode. As in Laravel, `looping` fires before each job and periodically while idle. The call has an
+ * effect only while that event is being handled.
  *
- * Before the first step, this means that a `child.started` listener has failed. The next step is
- * then either JOBQ_STEP_EVENT, to call that listener again, or JOBQ_STEP_STOP.
+ * The process's unstarted jobs are requeued within a second. If all processes veto, the queues
+ * count as empty, and a worker with the option `stop_when_empty` exits. @since 0.1 */
+JOBQ_API void jobq_worker_veto(jobq_worker *worker);
+
+/* Reports that this process cannot run any job for now, for example because a `looping` listener
+ * has thrown an exception while the application's cache is down. The process starts no job until
+ * the next `looping` event, which follows a backoff.
+ *
+ * If a `child.started` listener fails, call this before the first step. The next step is then
+ * either JOBQ_STEP_EVENT, to call that listener again, or JOBQ_STEP_STOP.
  *
  * Returns true only for the first failure of an outage among all processes of the worker, so that
  * the caller can report it once. @since 0.1 */
 JOBQ_API bool jobq_worker_back_off(jobq_worker *worker, const char *cause);
+
+/* ---- the binding's callbacks ----------------------------------------------------------------- */
 
 /* A stack trace of the application's code. The strings are NUL-terminated. */
 typedef struct {
@@ -102,7 +132,8 @@ typedef struct {
     char text[30000];    /* the stack, in the language's usual format and without values */
 } jobq_trace;
 
-/* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */
+/* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. They are
+ * unrelated to the failure hooks of jobs. */
 typedef struct {
     size_t size; /* sizeof(jobq_worker_hooks) */
     void *user_data;
@@ -121,20 +152,23 @@ typedef struct {
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
      * buffer of `size` bytes. Forked children must not share such a connection. Depending on the
      * options preload and check_connections, the worker then refuses to start, or lets each child
-     * load the application itself. Except on Linux, a worker with this callback does not preload by
-     * default (rule K6 in doc/reference/behaviour.md). */
+     * load the application itself.
+     *
+     * Having this callback also marks the binding as an interpreter. Outside Linux, `preload` is
+     * then off by default, because interpreters use system libraries that crash after a fork. */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
     /* Fills a zeroed trace before a child is killed or crashes. It is called from a Unix signal
      * handler, and must not allocate, block or run application code. */
     void (*trace)(jobq_trace *out);
     /* Calls `add` with `list` and the path of each source file that this process has loaded. The
-     * master calls it once, to notice changed code (rule G9 in doc/reference/behaviour.md). */
+     * master calls it once, to notice changed code. */
     void (*list_sources)(void (*add)(void *list, const char *path), void *list);
     /* Runs the binding's periodic work in the master, whose loop waits for it. Returns the
      * milliseconds until the next call, or -1 for none. Unlike a thread, it can hold no lock while
      * a child is forked. It is also called as soon as jobq_worker_is_replaced becomes true. */
     int64_t (*master_timer)(void *user_data);
 } jobq_worker_hooks;
+
 /* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
 
@@ -156,16 +190,18 @@ enum {
  *     JOBQ_ROLE_CHILD   in each new child process
  *     JOBQ_ROLE_INLINE  in the calling process, if the option `processes` is 0
  *
- * An `output` in `overrides` also replaces that of jobq_worker_set_output_fd or
- * jobq_worker_set_output_line.
+ * The option `output` in `overrides` also replaces the log destination that was set with
+ * jobq_worker_set_output_fd or jobq_worker_set_output_line.
  *
  * After an error, nothing was started. JOBQ_EUNSUPPORTED means that the process has a database
  * connection open that children cannot share (see doc/guides/forking.md). */
 JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
                                const jobq_conf *overrides, int *code_out);
+
 /* Waits for the next step and returns its JOBQ_STEP_*. Sets *job_out for JOB and HOOK, and
  * *event_out for EVENT; the worker owns both. After STOP, call jobq_worker_finish. */
 JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
+
 /* The non-blocking variant of jobq_worker_next.
  *
  * In a child, you can call it again before the previous job is settled, to run several jobs at
@@ -175,10 +211,12 @@ JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_even
  *
  * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
 JOBQ_API int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
+
 /* Returns a borrowed descriptor to wait on after JOBQ_STEP_WAIT. Call jobq_worker_poll, which
  * drains it, when it becomes readable and at least once a second. Returns -1 outside a child, or if
  * no handler uses async_concurrency. @since 0.1 */
 JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
+
 /* After JOBQ_STEP_HOOK, returns the dead job that the hook is for, borrowed until the next step.
  * Otherwise returns NULL. A job that has since been retried or deleted is still shown as dead. A
  * deleted job has no payload, which jobq_info_check reports.
@@ -186,13 +224,16 @@ JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
  * The step's jobq_job represents the hook itself and is settled like any job. It has the dead job's
  * name, queue and timeout, gets three tries, and is excluded from statistics. @since 0.1 */
 JOBQ_API const jobq_info *jobq_worker_dead_job(const jobq_worker *worker);
+
 /* Whether a job was interrupted in this process, which must then run no more application code than
  * necessary. Starting such a worker again fails with JOBQ_ERESTART. */
 JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);
+
 /* Ends the loop. An inline worker settles the remaining jobs, prints the last lines and returns the
  * exit code. After jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and
  * the store's error if the worker gave up on the store. In a child it exits the process. */
 JOBQ_API int jobq_worker_finish(jobq_worker *worker);
+
 /* Call this in a child after its last job, before running exit handlers and jobq_worker_finish. The
  * master kills the child if it is still running timeout_grace later (at least one second).
  *
@@ -201,24 +242,27 @@ JOBQ_API int jobq_worker_finish(jobq_worker *worker);
  * transaction; the caller must roll back SQLite transactions. Outside a child it does nothing and
  * returns false. @since 0.1 */
 JOBQ_API bool jobq_worker_begin_exit(jobq_worker *worker);
-/* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
- * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork hooks. @since 0.1 */
-JOBQ_API bool jobq_worker_is_spawned(void);
-/* Names the program that starts this interpreter again, for children and pools. `path` is copied.
- * Does nothing on Linux, which knows the original command. Not thread-safe. @since 0.1 */
-JOBQ_API void jobq_worker_set_interpreter(const char *path);
+
 /* Starts an inline worker that runs at most one job and logs nothing. Continue with
  * jobq_worker_next and jobq_worker_finish. */
 JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);
+
+/* Wakes an idle inline worker so that it polls the store again. Call this from a thread that has
+ * used the memory store's handle between idle_enter and idle_leave. @since 0.1 */
+JOBQ_API void jobq_worker_wake(jobq_worker *worker);
+
+/* ---- recovering from what a job did to its process ------------------------------------------- */
 
 /* Asks the master to replace this child after its current job is settled, for example after exit()
  * or a failed cleanup. `text` (may be NULL) gives the reason and is copied without allocating
  * memory. */
 JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
+
 /* Call this if a database connection of the application is lost or cannot be rolled back. No
  * later job runs in this process: a child is replaced, and an inline worker stops as it does after
  * an interrupted job. @since 0.1 */
 JOBQ_API void jobq_worker_abandon_connection(jobq_worker *worker);
+
 /* Restores the Unix signal state that this process had at its first step: cancels alarms and
  * interval timers that were started since, and restores the signal mask and the handlers.
  *
@@ -231,26 +275,30 @@ JOBQ_API void jobq_worker_abandon_connection(jobq_worker *worker);
  *
  * Do not call it before the first step, or while other jobs are running. @since 0.1 */
 JOBQ_API void jobq_worker_reset_signals(jobq_worker *worker);
-/* Calls the `trace` hook now. If this process then dies, or reports a fatal error, the running
+
+/* Calls the `trace` callback now. If this process then dies, or reports a fatal error, the running
  * job's error has that trace. The result is valid until the next call. @since 0.1 */
 JOBQ_API const jobq_trace *jobq_worker_record_trace(jobq_worker *worker);
+
 /* Reports a fatal error that is about to end this process. `text` becomes the crash message of the
  * running job. An inline worker settles the job as crashed immediately. */
 JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n);
 
-/* Wakes an idle inline worker so that it polls the store again. Call this from a thread that has
- * used the memory store's handle between idle_enter and idle_leave. @since 0.1 */
-JOBQ_API void jobq_worker_wake(jobq_worker *worker);
+/* ---- information about a run ----------------------------------------------------------------- */
+
 /* These accessors provide the data of the worker.stopping event. Call them after jobq_worker_start
  * has returned JOBQ_ROLE_MASTER, or after jobq_worker_finish. */
 JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
 JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
+
 /* Returns the last Unix signal that asked the current or last run to stop, or 0. A SIGHUP that
  * follows another stop signal is ignored. @since 0.1 */
 JOBQ_API int jobq_worker_stop_signal(const jobq_worker *worker);
+
 /* Whether a rolling restart has started a new worker that has taken over from this one.
  * @since 0.1 */
 JOBQ_API bool jobq_worker_is_replaced(const jobq_worker *worker);
+
 /* Returns the option `name` of the current or last run, borrowed, or NULL. @since 0.1 */
 JOBQ_API const char *jobq_worker_name(const jobq_worker *worker);
 
@@ -259,58 +307,72 @@ JOBQ_API const char *jobq_worker_name(const jobq_worker *worker);
 /* Lets the running job of an inline worker continue without a timeout. Does nothing in a child.
  * @since 0.1 */
 JOBQ_API void jobq_worker_remove_timeout(jobq_worker *worker);
+
 /* Records the outcome to use if this process dies before it calls jobq_job_settle. Without such a
  * record, the attempt would count as a crash. The arguments are those of jobq_job_settle, and a
  * later call replaces an earlier one. The record is kept in the worker's memory, so it has no
  * effect outside a pool's child or when the whole worker is killed. Returns 0, or the error that
  * jobq_job_settle gives for invalid arguments or a settled job. */
 JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
+
+/* Settles a job from jobq_queue_reserve as CRASHED, because its process is about to die of the
+ * error `text`. The job returns after one lease period, as it would without this call. Does nothing
+ * for a settled job or in a forked process, and ignores store errors. @since 0.1 */
+JOBQ_API void jobq_job_fatal(jobq_job *job, const char *text, size_t n);
+
+/* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
+ * receive it as a payload error. @since 0.1 */
+JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
+
+/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
+ * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
+ * because a handler that swallows the interruption has not completed its work. jobq_worker_run
+ * calls this itself. */
+JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
+
+/* Declares that the handler can only have been interrupted at a point where it expects cancellation
+ * (such as an `await`) and has left no thread running. The process is then reused, unless it has
+ * a subprocess. Call it before jobq_job_settle. */
+JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
+
+/* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
+ * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
+ * distinguishes them. @since 0.1 */
+JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
+
+/* ---- for frameworks with their own retry rules ----------------------------------------------- */
+
 /* Sets the payload of the job's retry, for a framework that retries by publishing a changed
  * message. The message's options priority, group, tags, timeout and sensitive replace the job's if
  * they are set. Its name and other options are ignored. The message is copied.
  *
  * This revised message is stored atomically when the job is settled as FAILED, TIMED_OUT or
  * RELEASED. Any other end of the attempt discards it, including a crash after
- * jobq_job_record_outcome. The framework limits such retries itself, so the job gets one more try,
- * unless it has been throttled.
+ * jobq_job_record_outcome.
+ *
+ * Storing the revision also gives the job one more try, because the framework enforces its own
+ * limit, such as Celery's max_retries. No try is added after jobq_job_throttle.
  *
  * Returns 0, JOBQ_EPAYLOAD if the revision exceeds max_payload, JOBQ_EINVAL, JOBQ_ELEASE or
  * JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_revise(jobq_job *job, jobq_message *message);
-/* The next two functions are for a framework that has its own retry rules and failure callbacks.
- * Call one just before settling the job as DONE, FAILED or FAILED_BY_HANDLER. That outcome decides
- * what happens to the job, but is not recorded as the cause. After FAILED_BY_HANDLER, no failure
- * hook runs.
+
+/* Records the attempt as a timeout, in the history, the metrics and a dead job's reason, but lets
+ * the framework decide what happens to the job. Call it just before settling the job as DONE,
+ * FAILED or FAILED_BY_HANDLER.
  *
- * jobq_job_mark_timed_out records the attempt as a timeout, in the history, the metrics and a dead
- * job's reason. @since 0.1 */
+ * For example, a Laravel job with $failOnTimeout times out. Laravel calls its failed() method, and
+ * the job is settled as FAILED_BY_HANDLER. It is then dead because of a timeout, and the worker
+ * runs no failure hook of its own. @since 0.1 */
 JOBQ_API void jobq_job_mark_timed_out(jobq_job *job);
-/* Declares that this delivery did not run the job, but only let the framework react to earlier
- * attempts, for example by failing a job whose last try crashed. It uses no try, and appears in
- * neither the history nor the metrics. If the job is failed after an attempt that timed out,
- * crashed or exited, it gets that attempt's reason and error. They are read from the store; if that
- * fails, the caller's error is kept. @since 0.1 */
+
+/* Declares that this delivery did not run the job. It uses no try, and appears in neither the
+ * history nor the metrics. Settle the job next, as after jobq_job_mark_timed_out.
+ *
+ * For example, a job's last try has crashed, and the framework fails the job on the next delivery.
+ * If the previous attempt timed out, crashed or exited, the dead job gets that attempt's reason and
+ * error. If the store cannot provide them, the caller's error is kept. @since 0.1 */
 JOBQ_API void jobq_job_mark_not_attempted(jobq_job *job);
-/* Settles a job from jobq_queue_reserve as CRASHED, because its process is about to die of the
- * error `text`. The job returns after one lease period, as it would without this call. Does nothing
- * for a settled job or in a forked process, and ignores store errors. @since 0.1 */
-JOBQ_API void jobq_job_fatal(jobq_job *job, const char *text, size_t n);
-/* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
- * receive it as a payload error. @since 0.1 */
-JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
-/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
- * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
- * because a handler that swallows the interruption has not completed its work. jobq_worker_run
- * calls this itself. */
-JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
-/* Declares that the handler can only have been interrupted at a point where it expects cancellation
- * (such as an `await`) and has left no thread running. The process is then reused, unless it has
- * a subprocess. Call it before jobq_job_settle. */
-JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
-/* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
- * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
- * distinguishes them. @since 0.1 */
-JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
 
 JOBQ_END_DECLS
 #endif

@@ -35,7 +35,7 @@ class CeleryMixin(_Base):
 
     control_cls = Control
     task_cls: Any
-    _has_warned_of_events = False
+    _has_warned_of_events = False  # that Celery's monitoring events are not supported
 
     def __init_subclass__(cls, *args: Any, **options: Any) -> None:
         super().__init_subclass__(*args, **options)
@@ -46,8 +46,11 @@ class CeleryMixin(_Base):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        # kombu instantiates the transport itself, so the application is passed in a subclass.
         self._transport = type("Transport", (Transport,), {"app": self})
-        # Celery selects the class that has delay_on_commit() only if it has not been subclassed.
+
+        # Under Django, a plain Celery application uses DjangoTask, which adds delay_on_commit().
+        # Celery does not do that for an application of a subclass, such as this one.
         uses_django = os.environ.get("DJANGO_SETTINGS_MODULE") and "django" in sys.modules
         if uses_django and self.task_cls == celery.Celery.task_cls and celery.VERSION >= (5, 4):
             self.task_cls = "celery.contrib.django.task:DjangoTask"
@@ -82,21 +85,28 @@ class CeleryMixin(_Base):
     connection_for_read = connection_for_write
 
     def send_task(self, name: str, *args: Any, **options: Any) -> Any:
-        """Celery's send_task(), through which every task is published."""
-        # The transport gets only the serialized message, so context variables give it these flags
-        # and the Call, whose arguments _call.py fills in. A task whose id was known beforehand may
-        # already be revoked.
+        """Celery's send_task(), through which every task is published.
+
+        Celery gives the transport only the serialized message. Two context variables, push_flags
+        and current_call, carry the other facts that the transport stores with the job.
+        """
+        given_task = options.get("task_type")  # the Task object; absent in a call by name
         flags = {
+            # A task that got its id earlier, as in a chain, may already have been revoked.
             "id_was_known": bool(options.get("task_id")),
-            "rate_limited": bool(starts_per_second(options.get("task_type"))),
+            "rate_limited": bool(starts_per_second(given_task)),
         }
-        hide_if_requested(options)
-        task = options.get("task_type")
+        hide_if_requested(options)  # argsrepr or kwargsrepr hides the arguments from operators
+
+        task = given_task
         # Reading self.tasks finalizes the application, which raises without autofinalize.
         if task is None and (self.finalized or self.autofinalize):
             task = self.tasks.get(name)
+        # A receiver of before_task_publish (_call.py) fills in the arguments.
+        call = Call(task, args=(), kwargs={})
+
         flags_token = push_flags.set(flags)
-        call_token = current_call.set(Call(task, (), {}))
+        call_token = current_call.set(call)
         try:
             return super().send_task(name, *args, **options)
         finally:

@@ -3,16 +3,18 @@
 -- The exchange: one transaction that settles a worker's finished jobs (stores their outcomes) and
 -- reserves its next jobs.
 --
--- Terms:
--- - seq, nonce: a job's primary key, and a random number per fetch. Together they identify a
---   reservation.
--- - rescued job: one that is ready again because its worker's lease expired.
--- - marks: the index positions at which the worker resumes scanning a queue, to skip deleted rows
---   (scan_start.c). They are valid while a counter, the queue's epoch, is unchanged. due_mark is
---   the time at which the scan of delayed jobs resumes.
--- - round: a run of the code that applies a queue's limits, fires its schedules and advances its
---   flows. Workers run the rounds, and the queue's status tells them when one is due.
--- - listener: a connection that has registered to be notified of new jobs.
+-- A reservation is identified by `seq`, the job's primary key, and `nonce`, a random number per
+-- fetch. Jobs are taken from the table `ready`, and from `rescued`, which has the jobs of workers
+-- whose lease expired.
+--
+-- Taking a job leaves a deleted row in the index until vacuum runs. To skip these rows, the worker
+-- sends "marks", the positions at which its last scan ended (scan_start.c). If a job is requeued in
+-- front of the marks, the queue's "epoch" is incremented. Marks from an older epoch are ignored,
+-- and the queue is scanned from the start.
+--
+-- To save round trips, the reply also tells the worker when its other duties are due. One of them
+-- is a "round", which applies a queue's limits, fires its schedules and advances its chains and
+-- batches (kv.sql).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -33,10 +35,11 @@ CREATE OR REPLACE FUNCTION @.exchange(
     -- For each queue: the epoch of its marks, a scan mode, and the marks. SCAN_FROM_MARKS forbids a
     -- second scan from the start. SCAN_CHECK_EMPTY first checks whether the queue has any job.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
-    -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
+    -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit. The
+    -- delayed jobs that were due up to the time due_mark have already been made ready.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
-    -- listener_key is NULL unless the connection has registered for notifications. `wakeups` are
-    -- the notifications that this call acts on (wakeup.c).
+    -- listener_key identifies the connection's rows in `listener`, if it has registered to be
+    -- notified of new jobs. `wakeups` are the notifications that have caused this call.
     listener_key bigint, deregister boolean, wakeups text[],
     -- The jobs that the worker has started. They count as crashed if its lease expires.
     running_seqs bigint[], running_nonces bigint[],
@@ -69,9 +72,12 @@ DECLARE
     i int;
     from_start boolean;
     scan_started timestamptz;
-    -- For each queue: its epoch and the duration of a scan from the start, each -1 if unknown.
+    -- Two numbers for each queue: its epoch, and the microseconds that a scan from the start took.
+    -- Each is -1 if unknown. The slower such a scan is, the less often the worker allows one.
     scans bigint[] := '{}';
-    -- For each queue: the fields of its jobq_queue_status, where flags of -1 mean unreported.
+    -- Three numbers for each queue, from which the worker decides whether to run a round: flags,
+    -- due_at and claimed_until of queue_status(). The flags are -1 for a queue that is not
+    -- reported, because earlier queues have filled the batch.
     statuses bigint[] := '{}';
     status record;
     -- When one of the reported queues next needs a round.
@@ -79,6 +85,8 @@ DECLARE
     returned_count bigint;
 BEGIN
     -- 1. Record which jobs the worker has started.
+    -- w.rescued means that its lease expired and its jobs were requeued. running_stored then stays
+    -- false, which tells the worker not to run them.
     IF cardinality(running_seqs) > 0 THEN
         UPDATE @.worker w SET running_seq = running_seqs, running_nonce = running_nonces
         WHERE w.key = worker_key AND NOT w.rescued;
@@ -106,8 +114,9 @@ BEGIN
         SET LOCAL lock_timeout TO DEFAULT;
     END IF;
     IF cardinality(settled_seqs) < settlement_count THEN
-        -- A settlement was rejected. The worker may be repeating one that was committed but has not
-        -- reached the synchronous standbys. Do not answer until it has reached them.
+        -- A reservation was not found. Perhaps an earlier call settled the job, and lost its
+        -- connection before the commit reached the synchronous standbys. A failover could still
+        -- undo that commit, so wait for the standbys before answering.
         PERFORM @.await_standbys();
     END IF;
 
@@ -118,8 +127,8 @@ BEGIN
             (SELECT coalesce(sum(e.epoch), 0)::bigint FROM @.scan_epoch e WHERE e.queue = q.name)
                 AS epoch,
             clock_timestamp() AS check_started,
-            -- is_empty is NULL if the queue is not checked. The check is timed, because it counts
-            -- as a scan from the start, and the worker limits the time that those take.
+            -- is_empty is NULL if the queue is not checked. The check reads the index from the
+            -- start, so its duration is reported in `scans`.
             CASE WHEN max_jobs > 0
                 AND coalesce(scan_modes[q.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
             THEN coalesce(
@@ -150,6 +159,7 @@ BEGIN
         LOOP
             scan_started := clock_timestamp();
             fetched := @.reserve(queues[i], worker_key, new_nonce,
+                -- NULL makes reserve() ignore the marks.
                 CASE WHEN NOT from_start THEN @.queue_marks(marks_at, i) END,
                 @.queue_marks(marks_seq, i),
                 max_jobs - cardinality(reserved_seqs), max_rescued, bytes_left);
@@ -179,18 +189,20 @@ BEGIN
     END IF;
 
     -- 5. Update the worker's registration for notifications.
-    -- A listener is busy if this call reserved jobs. Pushes prefer to wake listeners that are not.
     IF deregister THEN
         DELETE FROM @.listener l WHERE l.key = listener_key;
     ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
+        -- Set `busy` to whether this call has reserved jobs, writing only if the value changes.
+        -- Pushes prefer to wake a worker that is not busy.
         UPDATE @.listener l SET busy = NOT l.busy
         WHERE l.key = listener_key AND l.busy <> (reserved_seqs <> '{}');
     END IF;
     IF wakeups <> '{}' THEN
+        -- All idle workers receive a wakeup, but only one needs to fetch (wakeup.c). Tell the
+        -- others that this worker has done so.
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
-        -- The other workers now ignore those notifications. If the batch is full, wake one of them
-        -- for each queue that still has jobs, or that needs a round which this call does not
-        -- report.
+        -- A full batch may leave work behind, for example 3 of 5 new jobs. Wake another worker for
+        -- each queue that still has jobs, or that is not reported although its round is due.
         PERFORM @.notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
         WHERE batch_is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (
             statuses[n * 3 - 2] < 0 -- the flags, which are the first of the queue's three fields
@@ -200,9 +212,10 @@ BEGIN
     -- 6. Return the summary and the jobs.
     summary := ARRAY[
         now_ms,
-        -- When maintenance next has work.
+        -- When maintenance next has work. `true` includes the expiry of other workers' leases.
         @.next_due(true, worker_id, due_mark, now_ms),
-        -- When the next round or delayed job is due, which ends an idle worker's sleep.
+        -- When the next round or delayed job is due, which ends an idle worker's sleep. A job with
+        -- is_successor is left out, because it waits for a unique key.
         least(round_at,
             (SELECT d.due FROM @.delayed d WHERE NOT d.is_successor AND d.due > due_mark
                 ORDER BY d.due LIMIT 1)),
@@ -215,6 +228,8 @@ BEGIN
         RETURN;
     END IF;
 
+    -- Reserving does not rewrite the job's row, so this delivery is added to `deliveries` and
+    -- `fence` here.
     RETURN QUERY
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,

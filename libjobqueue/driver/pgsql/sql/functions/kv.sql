@@ -8,14 +8,17 @@
 -- 2. kv_commit() stores the new data, deletes the processed events, pushes jobs, admits (makes
 --    ready) the blocked jobs that the limits now allow, and releases the claim.
 --
--- Terms:
--- - state: the queue's row of the table `coordinator`. An advisory lock protects it during one
---   call.
--- - claim: a token with an expiry time in that row, which excludes other rounds between the two
---   calls. 0 means none.
--- - arrival, shortfall: the events from which the coordinator counts a group's blocked jobs. An
---   arrival says that jobs became blocked, and a shortfall that there were too few to admit.
--- - floor, gaps: hints that let scans skip deleted rows (journal.sql, gaps.sql).
+-- For example, each customer (a "group") may run two jobs at once. Five jobs are pushed for one
+-- customer. They wait in the table `blocked`, and the journal gets an "arrival" event with their
+-- number. The next round reads the arrival, admits two jobs, and notes in `kv` that three remain.
+--
+-- `state` is always the queue's row of the table `coordinator`. An advisory lock protects it during
+-- one call. Between the two calls, other rounds are excluded by the claim: a token with an expiry
+-- time in that row, or 0 for none.
+--
+-- The calls with "gap" in their name only serve speed. A gap is a part of an index in which all
+-- rows are deleted, and which scans skip (gaps.sql). A write into a gap must shrink it, or the new
+-- row would be skipped too.
 --
 -- Only these functions take the advisory lock or write the state, and they do not wait for locked
 -- jobs. Other operations therefore cannot deadlock with an admission, and an application's open
@@ -85,26 +88,31 @@ END $$;
 
 -- ---- admission ----------------------------------------------------------------------------------
 
--- Makes the first counts[i] blocked jobs of group_names[i] ready, with the flags admissions[i].
--- If there are too few, writes a shortfall, to which it copies marks[i] for the coordinator.
+-- Makes the first counts[i] blocked jobs of group_names[i] ready. They get the flags admissions[i],
+-- which record that they count against the limits.
 --
--- A job's row may be locked by another transaction, such as one that replaces it. Waiting for that
--- would stop all groups of the queue, so the job is left blocked. An ordered group admits no other
--- job in its place. If this causes a shortfall, the coordinator will believe that the group has no
--- blocked jobs. Such groups are returned, and recount_blocked() later reports their jobs again.
+-- The group may have fewer jobs than the coordinator thinks, for example after a cancellation. A
+-- "shortfall" event then tells the coordinator that none of the jobs that it knew of is left.
+-- marks[i] is its count of the group's arrived jobs, which the event hands back.
+--
+-- A job that another transaction has locked stays blocked, because waiting for it would stop all
+-- groups of the queue. If that causes a shortfall, the coordinator forgets a job that still exists.
+-- The group is therefore returned in recount_groups, and recount_blocked() later reports its jobs
+-- again.
 CREATE OR REPLACE FUNCTION @.admit(
     queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[],
     OUT admitted_count bigint, OUT recount_groups bytea[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    -- Read this late, so that the jobs sort after the position at which the workers' scans start
-    -- (scan_start.c).
+    -- The time becomes the jobs' position in `ready`. Workers resume scanning after the last job
+    -- that they took, and could miss a time that was read before waiting for the queue's lock.
     now_ms bigint := @.now_ms();
     batch record;
 BEGIN
     admitted_count := 0;
     -- Take the jobs out of `blocked`, and collect them in one batch for each value of the flags.
     FOR batch IN
+        -- One row for each group: the jobs that could be locked, and how many are missing.
         WITH chosen AS MATERIALIZED (
             SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
             FROM unnest(group_names, counts, marks, admissions) a(group_name, wanted, mark, flags),
@@ -137,6 +145,8 @@ BEGIN
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
         FROM (
+            -- This statement still sees the rows that it deletes. If a group with a shortfall has
+            -- more rows than were chosen, some were skipped.
             SELECT x.*, x.missing > 0 AND EXISTS (
                 SELECT FROM @.scan_blocked(queue_name, x.group_name, NULL)
                 OFFSET x.wanted - x.missing) AS has_skipped_jobs
@@ -144,7 +154,8 @@ BEGIN
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
         GROUP BY c.flags
     LOOP
-        -- An even rank puts a job ahead of the others of its priority.
+        -- `rank` is the sort key. Each priority has an odd rank for ordinary jobs, and the even one
+        -- before it for admitted jobs, which are delivered first. `& ~1` selects the even one.
         WITH updated AS (
             UPDATE @.job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
             WHERE j.seq = ANY (batch.seqs)
@@ -209,7 +220,8 @@ BEGIN
         -- it stays one index lookup per row.
         LATERAL (SELECT * FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
 
-    -- A row with a NULL key follows a range that has more keys than were returned.
+    -- Read each range up to its limit and max_bytes, and one key more. A key that does not fit is
+    -- returned as NULL, which tells the caller that the range continues.
     FOR i IN 1 .. cardinality(range_limits) LOOP
         first_key := @.skip_key_gap(state, range_starts[i]);
         RETURN QUERY SELECT {KV_RANGE}, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
@@ -224,7 +236,8 @@ BEGIN
             WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
     END LOOP;
 
-    -- The journal: first the other events and then the arrivals, each up to max_bytes.
+    -- Read the journal twice, each time up to max_bytes: first the events other than arrivals, and
+    -- then the arrivals of the groups that sort after arrivals_after.
     RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
         ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
             e.job_count, e.mark],
@@ -275,22 +288,26 @@ END $$;
 --   expected_value.
 -- - EFULL: the queue has no room for must_fit jobs.
 CREATE OR REPLACE FUNCTION @.kv_commit(
-    -- new_wake_at is when the next round is due, or 0 for never.
+    -- new_wake_at is when the next round is due, or 0 for never. new_flags (JOBQ_QUEUE_*) tell
+    -- workers, for example, that the queue has a limit.
     queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint,
     keys bytea[], new_values bytea[],
     -- The journal entries to delete, and the messages to append for a later round.
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[],
     -- The arguments of admit().
     admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[],
+    -- The number of new jobs for which the queue must have room, or 0 to skip that check.
     must_fit bigint,
     -- The jobs to push, as for push_items().
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
     group_names bytea[], push_flags smallint[], dedups_ms bigint[],
+    -- An optional condition: this key must be missing or still have this value.
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
+    -- Raise lock_not_available if a row that step 1 or 2 needs stays locked.
     no_wait boolean DEFAULT false,
-    -- The arguments of move_jobs(), which moves jobs between the lines in which they wait for
-    -- limits.
+    -- The arguments of move_jobs() in lanes.sql. It sets jobs aside, such as those with a paused
+    -- name, so that they do not hold up the rest of their group.
     move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
     move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
     move_lanes bytea[] DEFAULT NULL, move_times bigint[] DEFAULT NULL,
@@ -319,7 +336,7 @@ BEGIN
         SET LOCAL lock_timeout = '10ms';
     END IF;
 
-    -- 1. Check the commit's conditions.
+    -- 1. Check the commit's conditions. A failed one sets `summary`, which ends the call.
     IF own_claim <> 0 AND own_claim <> state.claim THEN
         summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
     ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
@@ -343,6 +360,7 @@ BEGIN
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
         state.gap_ends := @.shrink_key_gaps(state, keys, new_values);
     END IF;
+    -- Arrivals show where jobs were added to `blocked`, so use them before they are deleted.
     IF {JOURNAL_ARRIVAL} = ANY (entry_kinds) OR admit_groups <> '{}' THEN
         PERFORM @.shrink_blocked_gaps(state);
     END IF;
@@ -373,9 +391,9 @@ BEGIN
 
     -- 4. Release the claim.
     IF own_claim <> 0 THEN
-        -- A commit that only releases the claim need not wait for the disk. It does wait for
-        -- synchronous standbys: the client may be repeating a change that is committed here but has
-        -- not reached them (await_standbys() in common.sql).
+        -- A commit that only releases the claim need not wait for the disk, unless there are
+        -- synchronous standbys. The client may be retrying after a lost reply, and have found its
+        -- change already made. It must not report success before the standbys have that change.
         IF keys = '{}' AND entry_seqs = '{}' AND messages = '{}' AND ids = '{}'
             AND move_seqs IS NULL
             AND admit_groups = '{}' AND (new_wake_at, new_flags) = (state.wake_at, state.flags)
@@ -383,6 +401,7 @@ BEGIN
         THEN
             SET LOCAL synchronous_commit = off;
         END IF;
+        -- Let the next scan of the journal start after the events that are now deleted.
         state := @.raise_floor(state);
         state.claim := 0;
         state.claimed_until := 0;
@@ -397,6 +416,7 @@ BEGIN
     now_ms := @.now_ms();
     SELECT * INTO status FROM @.queue_status(queue_name, now_ms);
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
+        -- The timer is set, and was either unset (0) or later before.
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN
         workers_to_wake := workers_to_wake + 1;

@@ -1,8 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
--- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Earlier calls
--- have handled everything that was due up to the time `due_mark`.
+-- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Workers call
+-- maintain(), at the end of this file.
+--
+-- Each job has a row in `job`, with the primary key `seq`. Until it ends, it also has an entry in
+-- one of the tables `delayed`, `ready`, `rescued`, `blocked` and `reserved`. Promotion and rescue
+-- move that entry.
+--
+-- Earlier calls have handled everything that was due up to the time `due_mark`. Scans start there,
+-- to skip the deleted rows that vacuum has not removed yet.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -35,8 +42,8 @@ BEGIN
             ORDER BY j.keep_until LIMIT 1));
 END $$;
 
--- Makes due jobs ready, and returns their number. A job that has a group becomes blocked instead,
--- until the group's limits let it run.
+-- Makes due jobs ready, and returns their number. A job that has a group, such as a customer, moves
+-- to `blocked` instead, until the group's concurrency and rate limits let it run.
 CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
@@ -48,8 +55,10 @@ BEGIN
             DELETE FROM @.delayed d WHERE d.ctid = ANY (ARRAY(
                 SELECT x.ctid FROM @.delayed x
                 WHERE NOT x.is_successor AND x.due > due_mark AND x.due <= now_ms
-                    -- block_jobs() may update the job. Cancel and replace lock the job first, so
-                    -- waiting for that lock later could cause a deadlock.
+                    -- Take the entry if it has no group, if its job can be locked at once, or if
+                    -- its job was deleted manually. block_jobs() needs the lock below. Waiting for
+                    -- it there could deadlock with a cancellation that has locked the job and waits
+                    -- for this entry.
                     AND (NOT x.has_group OR (
                         SELECT true FROM @.job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED
                     ) OR NOT EXISTS (SELECT FROM @.job j WHERE j.seq = x.seq OFFSET 0))
@@ -68,8 +77,9 @@ BEGIN
         IF promoted.grouped IS NOT NULL THEN
             PERFORM @.block_jobs(promoted.grouped);
         END IF;
-        -- Workers resume scanning after the last job that they took, and could miss overdue jobs.
-        -- Make them scan from the start.
+        -- `ready` is sorted by due time, and workers resume scanning after the last job that they
+        -- took. A worker that has reached 10:05 would miss a job that was due at 10:00 and is only
+        -- promoted now. A new scan epoch makes the workers scan from the start.
         IF promoted.earliest < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;
@@ -79,9 +89,10 @@ BEGIN
     RETURN total;
 END $$;
 
--- Makes a worker's jobs ready again and returns their number. A job counts as crashed if it was
--- running, or if it has now stalled max_stalls times in a row (0 for no limit). A stall is a
--- delivery whose lease expired before the job started.
+-- Makes a worker's jobs ready again and returns their number. Each job counts as one of:
+-- - crashed, if the worker had listed it as running. crash_entry is added to the job's history.
+-- - stalled otherwise, which uses no try. After max_stalls stalls in a row (0 for no limit), the
+--   job counts as crashed instead.
 CREATE OR REPLACE FUNCTION @.rescue(
     worker_key int, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -94,8 +105,9 @@ DECLARE
 BEGIN
     SELECT w.running_seq, w.running_nonce INTO worker FROM @.worker w WHERE w.key = worker_key;
     FOR reservation IN
-        -- SKIP LOCKED leaves a job with its worker while the handler has an open transaction that
-        -- depends on the reservation (lock_reservation() and done() in settle.sql).
+        -- Take a reservation if its job can be locked at once, or was deleted manually. A job thus
+        -- stays with its worker while the handler has an open transaction that depends on the
+        -- reservation (lock_reservation() and done() in settle.sql).
         DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
             SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
                 AND ((SELECT true FROM @.job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED)
@@ -105,12 +117,16 @@ BEGIN
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
         RETURNING r.seq, r.nonce
     LOOP
+        -- The nonce tells this delivery of the job from earlier ones. increment() adds 1 to a
+        -- counter that may be NULL.
         SELECT (max_stalls > 0 AND @.increment(j.stalls) >= max_stalls) OR EXISTS (
             SELECT FROM unnest(worker.running_seq, worker.running_nonce) running(seq, nonce)
             WHERE running.seq = reservation.seq AND running.nonce = reservation.nonce)
         INTO crashed FROM @.job j WHERE j.seq = reservation.seq AND j.state = {LIVE};
         CONTINUE WHEN NOT FOUND;
 
+        -- A delivery is added to `deliveries` and to the fencing token when it ends. has_detail
+        -- says that the job has a row in job_detail, where the history is kept.
         UPDATE @.job j SET
             rescued = true, fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             crashes = CASE WHEN crashed THEN @.increment(j.crashes) ELSE j.crashes END,
@@ -128,6 +144,7 @@ BEGIN
         PERFORM @.notify_queue(job.queue, now_ms, now_ms, job_count => NULL);
         total := total + 1;
     END LOOP;
+    -- If the worker is still alive, this flag tells it that it has lost jobs.
     UPDATE @.worker w SET rescued = true WHERE w.key = worker_key AND NOT w.rescued AND total > 0;
     RETURN total;
 END $$;
@@ -178,31 +195,39 @@ BEGIN
         RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
             j.has_attachments, j.reason
     ), reported AS (
-        -- Tell the flow (chain, batch or graph) of a dead job that the job is gone.
-        -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
+        -- A `journaled` job belongs to a chain, batch or graph. The table `journal` tells the code
+        -- that advances those that the dead job is gone.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
         SELECT d.queue, {JOURNAL_CHANGE}, {JOB_EVENT_DEAD_DELETED}, d.group_name, d.id, d.header
         FROM deleted d WHERE d.journaled AND d.state = {DEAD}
         RETURNING queue
     )
+    -- From here on, `seqs` has only the jobs that were really deleted.
     SELECT array_agg(d.seq),
         array_agg(d.queue) FILTER (WHERE d.state = {DEAD} AND d.reason <> {REASON_CANCELLED}),
         ARRAY(SELECT DISTINCT r.queue FROM reported r),
         array_agg(d.queue) FILTER (WHERE d.has_attachments),
         array_agg(d.seq) FILTER (WHERE d.has_attachments)
     INTO seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs FROM deleted d;
+    -- Attachments are the saved results of a job's steps, and the signals sent to it.
     FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
         PERFORM @.delete_attachments(attached_queues[i], attached_seqs[i]);
     END LOOP;
+    -- Wake a worker to read the new rows of `journal`.
     PERFORM @.notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
     DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
+    -- Dead jobs count towards a queue's maximum size, unless they were cancelled.
     PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;
 
 -- Promotes due jobs, rescues the jobs of expired workers and purges expired jobs, up to max_jobs in
--- total. The history entry of a crash is entry_head, the length of the worker's id as one byte,
--- that id, and entry_tail. elapsed_us is how long the search for work took, from which the caller
--- decides how often it can afford one without due_mark.
+-- total.
+--
+-- The caller encodes the history entry for a crash, but cannot know which worker has died. It
+-- passes the bytes before and after the worker's id as entry_head and entry_tail.
+--
+-- elapsed_us is how long the search for work took. The caller sometimes resets due_mark, to find
+-- jobs that were committed late. The slower that search is, the less often it does so.
 CREATE OR REPLACE FUNCTION @.maintain(
     max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
     due_mark bigint,
@@ -233,6 +258,7 @@ BEGIN
     LOOP
         EXIT WHEN handled >= max_jobs;
         handled := handled + @.rescue(worker.key, max_jobs - handled, max_stalls,
+            -- The id is preceded by its length as one byte.
             entry_head || substr(int4send(length(worker.id)), 4) || worker.id
                 || coalesce(entry_tail, ''),
             now_ms);
