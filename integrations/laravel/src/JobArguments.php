@@ -103,7 +103,7 @@ final class JobArguments
 
     private static function ofObject(object $object): array
     {
-        // Laravel does not encrypt an event that asks for it, but its values are not meant to be shown.
+        // Laravel ignores ShouldBeEncrypted on an event, but the application clearly wants such values hidden.
         if ($object instanceof ShouldBeEncrypted) {
             return [];
         }
@@ -120,7 +120,8 @@ final class JobArguments
     private static function ofListener(CallQueuedListener $job): array
     {
         $values = [];
-        foreach ($job->class === InvokeQueuedClosure::class ? $job->data['arguments'] : $job->data as $key => $value) {
+        $received = $job->class === InvokeQueuedClosure::class ? $job->data['arguments'] : $job->data;
+        foreach ($received as $key => $value) {
             $values += match (true) {
                 $value instanceof Model => [lcfirst(class_basename($value)) => $value],
                 // An object such as a date or an enum is one argument. Any other contributes its properties.
@@ -195,37 +196,67 @@ final class JobArguments
         return $value instanceof Collection ? array_values($value->all()) : null;
     }
 
-    /**
-     * Returns the names of the properties to omit, as keys, and whether the class has its own serialization method,
-     * which then selects the properties. That of SerializesModels does not count, because it is too slow to run twice.
-     *
-     * @return array{array<string, mixed>, bool}
-     */
+    /** @return array{array<string, mixed>, bool} the properties to omit, as keys, and serializesItself() */
     private static function inspectClass(object $object): array
     {
-        $ignored = self::OPTIONS;
-        $serializesModels =
-            method_exists($object, '__serialize') &&
-            (new \ReflectionMethod($object, '__serialize'))->getFileName() ===
-                (new \ReflectionClass(SerializesModels::class))->getFileName();
+        $ignored = [...self::OPTIONS, ...self::ignoredOfTraits($object), ...self::ignoredOfParents($object)];
 
-        // The properties of the framework's traits and base classes are not the application's data.
-        $parents = class_parents($object);
-        foreach (class_uses_recursive($object) + $parents as $type) {
-            $isFramework = isset($parents[$type])
-                ? $type === Mailable::class || $type === Notification::class
-                : str_starts_with($type, 'Illuminate\\') || str_starts_with($type, 'JobQueue\\');
-            // SerializesModels omits the private properties of parent classes.
-            if ($isFramework || ($serializesModels && isset($parents[$type]))) {
-                $filter = $isFramework ? null : \ReflectionProperty::IS_PRIVATE;
-                array_push($ignored, ...array_column((new \ReflectionClass($type))->getProperties($filter), 'name'));
+        return [array_flip($ignored), self::serializesItself($object)];
+    }
+
+    /** Returns the properties of the framework's traits, such as Queueable. They are not the application's data. */
+    private static function ignoredOfTraits(object $object): array
+    {
+        $names = [];
+        foreach (class_uses_recursive($object) as $trait) {
+            if (str_starts_with($trait, 'Illuminate\\') || str_starts_with($trait, 'JobQueue\\')) {
+                array_push($names, ...self::propertyNames($trait));
             }
         }
+
+        return $names;
+    }
+
+    /** Returns the inherited properties that belong to the framework, or that are not part of the payload. */
+    private static function ignoredOfParents(object $object): array
+    {
+        $names = [];
+        foreach (class_parents($object) as $parent) {
+            if ($parent === Mailable::class || $parent === Notification::class) {
+                array_push($names, ...self::propertyNames($parent));
+            } elseif (self::usesSerializesModels($object)) {
+                // That trait omits the private properties of parent classes.
+                array_push($names, ...self::propertyNames($parent, \ReflectionProperty::IS_PRIVATE));
+            }
+        }
+
+        return $names;
+    }
+
+    private static function propertyNames(string $class, ?int $filter = null): array
+    {
+        return array_column((new \ReflectionClass($class))->getProperties($filter), 'name');
+    }
+
+    /**
+     * Whether the class has its own serialization method, which then selects the properties to show. The method from
+     * SerializesModels does not count, because it is too slow to run a second time for each dispatch.
+     */
+    private static function serializesItself(object $object): bool
+    {
         $hasMethod =
             method_exists($object, '__serialize') ||
             method_exists($object, '__sleep') ||
             $object instanceof \Serializable;
 
-        return [array_flip($ignored), $hasMethod && !$serializesModels];
+        return $hasMethod && !self::usesSerializesModels($object);
+    }
+
+    /** Whether __serialize() comes from the trait SerializesModels. Only its file tells that it was not overridden. */
+    private static function usesSerializesModels(object $object): bool
+    {
+        return method_exists($object, '__serialize') &&
+            (new \ReflectionMethod($object, '__serialize'))->getFileName() ===
+                (new \ReflectionClass(SerializesModels::class))->getFileName();
     }
 }

@@ -86,10 +86,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private array $uncommittedIsEncrypted = [];
 
     /**
-     * A second result of createPayload(): the job's named arguments. Read it right after that call. Passing them in the
-     * payload's JSON would make a push 2% slower.
+     * The named arguments of the job that was last passed to createPayload(). Read them right after that call. Laravel
+     * lets the method return only JSON, and passing the arguments through that would make a push 2% slower.
      */
-    private array $lastArguments = [];
+    private array $lastNamedArguments = [];
 
     /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
     private array $checkedQueues = [];
@@ -120,6 +120,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
+        $this->registerEraser($native);
+    }
+
+    /**
+     * Extends the erasure of jobs, such as all of one user's, to what only Laravel knows: the rows of failed_jobs, the
+     * chained jobs inside a payload, and the cleanup after a deleted job.
+     */
+    private function registerEraser(Native $native): void
+    {
         // A strong reference would keep the store's connection open until the next garbage collection.
         $driver = \WeakReference::create($this);
         QueueInternals::setEraser(
@@ -168,8 +177,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * The attempt after which Laravel fails a job with these tries, or 0 if there is none. The pool stores the start of
-     * that attempt in advance, so that it cannot run twice if the whole worker is killed.
+     * Returns the number of the last attempt that Laravel allows with these tries, or 0 if they are unlimited.
+     * jobqueue:work records that attempt in the store before it starts. Otherwise, killing the whole worker would leave
+     * the attempt uncounted, and the job would run once too often.
      *
      * @internal
      */
@@ -224,7 +234,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function push($job, $data = '', $queue = null, ...$arguments)
     {
         $payload = $this->createPayload($job, $this->getQueue($queue), $data);
-        $named = $this->lastArguments;
+        $named = $this->lastNamedArguments;
 
         return $this->enqueueUsing(
             $job,
@@ -264,9 +274,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     ): ?string {
         $fields = json_decode($payload, true);
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
-        // If the job's own failed() or a JobFailed listener retries it, it may not be dead yet, so a copy is pushed. A
-        // job with steps is not copied, because it would lose its progress.
-        if ($id && ($id !== $this->failingId || Job::hasSteps($fields['data']['commandName'] ?? null))) {
+        // A job that is retried by its own failed() or a JobFailed listener may not be dead yet, so a copy is pushed.
+        // A job with steps is never copied, because the copy would lack its progress.
+        $reusesStoredJob = $id && ($id !== $this->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
+        if ($reusesStoredJob) {
             $info = $this->native()->find($id);
             if ($info && $this->retryOrDeleteStored($info, $fields, $this->getQueue($queue))) {
                 return $id;
@@ -275,6 +286,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 return null;
             }
         }
+        // A retry runs at once, so the options that debounce the job are left out.
         $message = Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
         return $this->pushMessage(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
@@ -293,22 +305,32 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if ($info->state === State::Reserved) {
             throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
         }
-        $data = json_decode(Payload::envelopeOf($info) ?? '', true)['data'] ?? null;
-        $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $info->queue;
-        $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $data;
-        // A new job would lose the link to a waiting parent (flowId) and the stored steps.
-        if ($isChanged && $info->flowId === null && !Job::hasSteps($data['commandName'] ?? null)) {
-            return !$this->forgetDead($id);
+        if (self::needsReplacement($info, $fields, $queue)) {
+            $wasDeleted = $this->forgetDead($id);
+
+            // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
+            return !$wasDeleted;
         }
         $this->retryDead($id);
 
         return true;
     }
 
+    /** Whether a retry has another queue or other data than the stored job, and a new job can take its place. */
+    private static function needsReplacement(JobInfo $stored, array $fields, string $queue): bool
+    {
+        $storedData = json_decode(Payload::envelopeOf($stored) ?? '', true)['data'] ?? null;
+        $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $stored->queue;
+        $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $storedData;
+
+        // A new job would lose the link to a waiting parent (flowId) and the stored steps.
+        return $isChanged && $stored->flowId === null && !Job::hasSteps($storedData['commandName'] ?? null);
+    }
+
     public function later($delay, $job, $data = '', $queue = null, ...$arguments)
     {
         $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
-        $named = $this->lastArguments;
+        $named = $this->lastNamedArguments;
 
         return $this->enqueueUsing(
             $job,
@@ -333,7 +355,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $this->push($job, $data, $queue);
             } else {
                 $payload = $this->createPayload($job, $this->getQueue($queue), $data);
-                $immediate[] = [$job, $payload, $this->lastArguments];
+                $immediate[] = [$job, $payload, $this->lastNamedArguments];
                 $this->raiseJobQueueingEvent($queue, $job, $payload, null);
             }
         }
@@ -391,18 +413,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
-        // The store's own connection cannot read the job if this process has locked SQLite, or has not committed it.
-        $db = $this->sharedConnection($this->native());
-        $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
+        // find() uses the store's own connection. It cannot read the job while the application's transaction locks
+        // SQLite, or while the job's dispatch is uncommitted.
+        $isLocked = $this->isInSqliteTransaction();
         $isUnreadable = $isLocked || isset($this->uncommittedIsEncrypted[$id]);
         $job = $isUnreadable ? null : $this->native()->find($id);
 
-        // The value is encrypted if the job is, or if that is unknown. waitFor() decrypts it in either case.
-        $isEncrypted = Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true));
-        $mayBeEncrypted = $this->uncommittedIsEncrypted[$id] ?? $isLocked;
-        // A value that happens to have the marker of encrypted values is encrypted too, so that it arrives unchanged.
-        $looksEncrypted = is_array($value) && isset($value[StepValue::ENCRYPTED]);
-        if ($isEncrypted || $mayBeEncrypted || $looksEncrypted) {
+        if ($this->mustEncryptSignal($id, $job, $value, $isLocked)) {
             $value = EncryptedStep::encrypt($value);
         }
         $send = fn() => $this->send(
@@ -417,6 +434,31 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         // The signal waits for the commit, so the result is a prediction. An unreadable job is assumed to be active.
         return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isUnreadable;
+    }
+
+    /** Whether the store is in the application's SQLite database, and the application has a transaction open there. */
+    private function isInSqliteTransaction(): bool
+    {
+        $db = $this->sharedConnection($this->native());
+
+        return $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
+    }
+
+    /**
+     * A signal's value is encrypted if its job is. If a lock keeps the job from being read, the value is encrypted to
+     * be safe, since waitFor() can decrypt it in any job.
+     */
+    private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isLocked): bool
+    {
+        if (Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true))) {
+            return true;
+        }
+        // waitFor() would try to decrypt a plain value that happens to have the marker of encrypted values.
+        if (is_array($value) && isset($value[StepValue::ENCRYPTED])) {
+            return true;
+        }
+
+        return $this->uncommittedIsEncrypted[$id] ?? $isLocked;
     }
 
     /**
@@ -461,6 +503,26 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             );
         }
 
+        $queue = $this->routeChild($job) ?? $parentQueue;
+        $payload = $this->createPayload($job, $this->getQueue($queue));
+        $fields = json_decode($payload, true);
+        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
+            $fields['data']['command'] = encrypt($fields['data']['command']);
+            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
+            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
+        }
+        $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);
+        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
+
+        return [$message['job'], $message['payload']] +
+            Arr::whereNotNull(
+                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
+            );
+    }
+
+    /** Returns the queue that a child job asks for, or null. Throws if the job asks for another connection. */
+    private function routeChild(object $job): mixed
+    {
         $connection = $this->declared($job, ConnectionAttribute::class, 'connection');
         $queue = $this->declared($job, QueueAttribute::class, 'queue');
         // Laravel 13 has queue routes.
@@ -469,7 +531,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $queue ??= $this->resolveQueueFromQueueRoute($job);
         }
         $connection ??= $this->connectionName;
-        $queue ??= $parentQueue;
         if ($connection instanceof \UnitEnum) {
             $connection = $connection->value ?? $connection->name;
         }
@@ -480,20 +541,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                     "[$this->connectionName].",
             );
         }
-        $payload = $this->createPayload($job, $this->getQueue($queue));
-        $fields = json_decode($payload, true);
-        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
-            $fields['data']['command'] = encrypt($fields['data']['command']);
-            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
-            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
-        }
-        $message = $this->message($payload, $queue, delay: 0, named: $this->lastArguments);
-        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
-        return [$message['job'], $message['payload']] +
-            Arr::whereNotNull(
-                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
-            );
+        return $queue;
     }
 
     public function clear($queue = null, ...$arguments): int
@@ -551,7 +600,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Stores the configured concurrency and rate limits. An entry that only selects jobs removes their limit.
+     * Stores the configured concurrency and rate limits. An entry without values, such as ['queue' => 'mail'], removes
+     * that limit.
      *
      * @internal
      * @param Native|null $store a temporary store to use instead of the real one, for checkLimits()
@@ -629,7 +679,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if ($isHidden) {
             $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
         }
-        $this->lastArguments = $isHidden ? [] : JobArguments::of($job);
+        $this->lastNamedArguments = $isHidden ? [] : JobArguments::of($job);
 
         return $fields;
     }
@@ -659,8 +709,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Schedules $write for after the commit and returns true, if the store belongs to a database with an open
-     * transaction that it cannot join, being in memory or in a separate file. Otherwise the caller has to write now.
+     * Schedules $write for after the application's commit and returns true, or returns false if the caller has to write
+     * now. A store in memory or in a separate SQLite file cannot join the transaction of the database that it stands
+     * for. Deferring the write keeps a transaction that is rolled back from leaving a job behind.
      */
     private function deferIfNeeded(\Closure $write): bool
     {
@@ -684,16 +735,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $native = $this->native();
         $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
-        // A test may override the setting `store` with the DSN "memory:". If `store` names a database, a rollback there
-        // must still remove the job.
-        $emulatedDatabase =
-            ($this->settings['dsn'] ?? null) === 'memory:'
-                ? $this->container->make(Store::class)->databaseOf(['dsn' => null] + $this->settings)
-                : null;
-        if ($emulatedDatabase) {
+        $overriddenDatabase = $this->databaseOverriddenByMemoryDsn();
+        if ($overriddenDatabase) {
             return $this->container
                 ->make(SharedDatabase::class)
-                ->undoOnRollback($emulatedDatabase, $native, fn() => $push($producer, false));
+                ->undoOnRollback($overriddenDatabase, $native, fn() => $push($producer, false));
         }
         $connection = $this->sharedConnection($native);
         if (!$connection) {
@@ -711,6 +757,19 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
             return $push($producer->using($connection->getPdo()), true);
         }
+    }
+
+    /**
+     * A test may set the DSN "memory:" although the setting `store` names a database. Returns that database, or null.
+     * A rollback there must still remove the pushed jobs, as it does in production.
+     */
+    private function databaseOverriddenByMemoryDsn(): ?string
+    {
+        if (($this->settings['dsn'] ?? null) !== 'memory:') {
+            return null;
+        }
+
+        return $this->container->make(Store::class)->databaseOf(['dsn' => null] + $this->settings);
     }
 
     /** Returns the application's connection to the store's database, or null if a push cannot go through one. */
@@ -781,7 +840,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      *
      * @internal
      * @param array|null $named the job's named arguments, or null to read them from the payload
-     * @return array<string, mixed> the named arguments of Native::push()
+     * @return array<string, mixed> the arguments for Native::push(), by parameter name
      */
     public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {

@@ -115,12 +115,12 @@ static int reply_action(operation_call *call, const jobq_action *action, int rc)
 }
 
 /* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
- * `job` is NULL for a flow. Returns that error's code. */
+ * `job` is NULL for a flow (a chain, batch or graph of jobs). Returns that error's code. */
 static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
 {
     struct jobq_error error;
 
-    jobq__error_save(&error); /* reading the payload clears it */
+    jobq__error_save(&error); /* jobq__emit_job clears the last error */
     begin_error_properties(call);
     jobq__emit_string(call->out, "reason", reason ? reason : "");
     if (job)
@@ -172,10 +172,11 @@ static void emit_finding(void *user_data, const jobq_finding *finding)
 /* Emits the findings of `doctor`. An unusable store is not an error if a finding explains it. */
 static int list_findings(operation_call *call)
 {
-    const size_t empty = call->document.fields.n;
+    const size_t size_before = call->document.fields.n;
     const int rc = jobq_queue_doctor(call->handle, emit_finding, call);
+    const bool has_findings = call->document.fields.n > size_before;
 
-    return call->document.fields.n > empty ? 0 : rc;
+    return has_findings ? 0 : rc;
 }
 
 static int list_workers(operation_call *call)
@@ -216,8 +217,8 @@ static int note_external_records(operation_call *call)
         jobq__external_records_note(call->handle->store, call->name.string, call->reason.string));
 }
 
-/* Checks whether the size-limited history of finished jobs covers the last `duration`. Emits "" if
- * so, and otherwise the name of a queue that has already evicted a job of that period. */
+/* A queue keeps only a limited amount of finished jobs, and evicts the oldest. Emits the name of a
+ * queue that has evicted a job which finished within the last `duration`, or "" if none has. */
 static int find_short_history(operation_call *call)
 {
     jobq_history history;
@@ -234,14 +235,16 @@ static int find_short_history(operation_call *call)
     return 0;
 }
 
-/* Emits the context value "$origin", which links a new job to the job that caused it, so that
- * erasing a person's jobs finds both (core/job/origin.h). `id`, `arguments` (a JSON object) and
- * `origin` describe the causing job. The store is not used. */
+/* For adapters. When job A pushes job B, B gets the context value "$origin", which describes A. A
+ * request to erase the jobs of the user in A's arguments thus finds B too (core/job/origin.h).
+ *
+ * Emits that value, given A's `id`, its `arguments` as a JSON object, and its own `origin`. */
 static int format_origin(operation_call *call)
 {
-    const jobq__pair own = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
-                            jobq__slice(TEXT(call->origin))};
-    const jobq__header header = {.format = JOBQ_FORMAT_JSON, .context = &own, .context_count = 1};
+    const jobq__pair inherited = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
+                                  jobq__slice(TEXT(call->origin))};
+    const jobq__header header = {
+        .format = JOBQ_FORMAT_JSON, .context = &inherited, .context_count = 1};
     jobq__buf origin = {0};
     int rc;
 
@@ -257,12 +260,14 @@ static int format_origin(operation_call *call)
  * or -1 if the store cannot be read. */
 static int read_restart_version(operation_call *call)
 {
-    const int64_t generation = jobq_queue_restart_mark(call->handle).generation;
-    const int64_t selected = generation < 0 ? -1
-                                            : jobq__restart_latest(call->handle->store, NULL, 0,
-                                                                   jobq__slice(TEXT(call->name)));
+    const int64_t version_for_all = jobq_queue_restart_mark(call->handle).generation;
+    int64_t version_for_name = -1;
 
-    jobq__emit_int(call->out, NULL, selected < 0 ? -1 : generation + selected);
+    if (version_for_all >= 0)
+        version_for_name = jobq__restart_latest(call->handle->store, /* queues */ NULL, 0,
+                                                jobq__slice(TEXT(call->name)));
+    /* The sum grows whenever either version does. */
+    jobq__emit_int(call->out, NULL, version_for_name < 0 ? -1 : version_for_all + version_for_name);
     return 0;
 }
 
@@ -423,15 +428,20 @@ static int wait_for_flow(operation_call *call, int64_t timeout_ms)
     return rc == JOBQ_EDEAD ? fail_dead(call, jobq_flow_state_name(status.state), NULL) : rc;
 }
 
+static int wait_for_job_or_flow(operation_call *call, int64_t timeout_ms)
+{
+    return jobq_id_is_flow(TEXT(call->id)) ? wait_for_flow(call, timeout_ms)
+                                           : wait_for_job(call, timeout_ms);
+}
+
 /* Waits for a job or flow. After a POSIX signal, it checks once more without waiting, so that the
  * interruption looks like a timeout. The binding then runs its signal handlers and waits again. */
 static int wait_for_end(operation_call *call)
 {
-    int rc = JOBQ_EINTR;
+    int rc = wait_for_job_or_flow(call, call->duration.integer);
 
-    for (int64_t timeout_ms = call->duration.integer; rc == JOBQ_EINTR; timeout_ms = 0)
-        rc = jobq_id_is_flow(TEXT(call->id)) ? wait_for_flow(call, timeout_ms)
-                                             : wait_for_job(call, timeout_ms);
+    while (rc == JOBQ_EINTR)
+        rc = wait_for_job_or_flow(call, /* timeout_ms */ 0);
     return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
 }
 
@@ -462,12 +472,14 @@ static jobq_action make_action(const operation_call *call, jobq_action_kind kind
 {
     /* An empty list of ids must select nothing, whereas NULL would select by the filter. */
     static const char *const no_ids[1];
+    /* An explicit older_than of 0 leaves the filter empty, but does ask for every job. */
+    const bool allows_empty_filter = call->all.integer || call->older_than.is_set;
 
     return (jobq_action){.kind = kind,
                          .ids = call->ids.is_set && !call->ids.ids ? no_ids : call->ids.ids,
                          .id_count = call->ids.id_count,
                          .step = call->step.string,
-                         .all = call->all.integer || call->older_than.is_set,
+                         .all = allows_empty_filter,
                          .dry_run = call->dry_run.integer,
                          .fresh = call->fresh.integer,
                          .without_undo = call->without_undo.integer,
@@ -494,13 +506,21 @@ static int list_jobs(operation_call *call)
     return jobq_scan_finish(scan, NULL);
 }
 
+/* Sets and returns the error for a job whose unique key another job holds. */
+static int fail_with_key_conflict(operation_call *call, const char *id)
+{
+    const int result = JOBQ_EEXISTS;
+
+    return jobq_queue_partial_error(call->handle, &id, 1, &result);
+}
+
 /* Returns the final result of an action that has returned `rc`. It is an error if some jobs could
- * not be processed, for example because an id is unknown or another job holds the unique key. */
+ * not be processed. An action by filter reports a unique key conflict in conflict_id, and an action
+ * by ids has a code for each id in `results`. */
 static int report_partial_failure(operation_call *call, const jobq_action *action, int rc)
 {
     if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
-        return jobq_queue_partial_error(call->handle, &(const char *){action->conflict_id}, 1,
-                                        &(int){JOBQ_EEXISTS});
+        return fail_with_key_conflict(call, action->conflict_id);
     if (rc < 0)
         return rc;
     rc = jobq_queue_partial_error(call->handle, action->ids, action->id_count, action->results);
@@ -521,11 +541,13 @@ static int run_action(operation_call *call, jobq_action_kind kind)
     if (!action.results)
         return jobq__error_nomem();
 
+    /* A deletion by age also removes the finished jobs whose retention has expired. */
     if (kind == JOBQ_ACTION_DELETE && call->older_than.is_set)
         rc = jobq_queue_prune(call->handle, &filter, &action);
     else
         rc = jobq_queue_apply(call->handle, &filter, &action);
     rc = report_partial_failure(call, &action, rc);
+    /* The library counts skipped jobs only for an action by filter. */
     for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
         action.skipped += action.results[i] < 0;
     jobq__free(action.results);
@@ -644,13 +666,15 @@ static int find_flow(operation_call *call)
 
 static int list_flows(operation_call *call)
 {
-    /* jobq_queue_flows rejects a limit that is out of range, so one element is enough then. */
     const size_t limit = (size_t)call->limit.integer;
-    jobq_flow_status *list = jobq__zalloc((limit > MAX_FLOWS ? 1 : limit + 1) * sizeof(*list));
-    const int count =
-        list ? jobq_queue_flows(call->handle, call->queue.string, call->after.string, limit, list)
-             : jobq__error_nomem();
+    /* An excessive limit must not cause a huge allocation. jobq_queue_flows will reject it. */
+    const size_t capacity = limit > MAX_FLOWS ? 1 : limit + 1;
+    jobq_flow_status *list = jobq__zalloc(capacity * sizeof(*list));
+    int count;
 
+    if (!list)
+        return jobq__error_nomem();
+    count = jobq_queue_flows(call->handle, call->queue.string, call->after.string, limit, list);
     for (int i = 0; i < count; i++)
         emit_flow(call, &list[i]);
     jobq__free(list);

@@ -67,45 +67,65 @@ void jobq_job_mark_not_attempted(jobq_job *job)
     if (!job)
         return;
     set_cause(job, JOBQ__CAUSE_EARLIER_ATTEMPT, JOBQ__REASON_NONE);
-    /* Without a counted attempt, any history predates a manual retry and is not the cause. */
+    /* A manual retry resets these counters but keeps the history. If they are 0, a crash in the
+     * history happened before that retry, and is not why the job fails now. */
     if (job->counters.failures + job->counters.crashes > 0)
         adopt_previous_abort(job);
     jobq__error_clear();
 }
 
-/* Replaces the handler's outcome with the one given to jobq__job_force_failure. */
+/* The library can decide that a job must fail whatever its handler reports, for example because a
+ * compensation has failed. jobq__job_force_failure has then saved an outcome, a reason and an error
+ * (in suspension_error), which replace the handler's. */
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
-    job->job_error = job->suspension_error; /* where that function has left the error */
+    job->job_error = job->suspension_error;
     set_cause(job, JOBQ__CAUSE_OUTCOME,
               job->forced_reason ? job->forced_reason
                                  : find_abort_reason(job->job_error.class_name.p));
 }
 
-void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
+static bool is_permanent_failure(jobq_outcome outcome)
 {
-    const bool is_final =
-        *outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER || *outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
-    const bool ends_attempt = !job->suspended && (is_final || *outcome == JOBQ_OUTCOME_DONE ||
-                                                  *outcome == JOBQ_OUTCOME_FAILED);
+    return outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER || outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
+}
 
-    if (job->must_fail) {
-        apply_forced_failure(job, outcome);
-    } else if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
-        /* Nothing was marked. But the job may be failing because one of its steps
-         * (jobqueue/steps.h) was aborted. The class of such an error is the name of an outcome,
-         * such as "timed_out". */
-        if (is_final && job->steps)
-            job->cause.reason = find_abort_reason(job->job_error.class_name.p);
-    } else if (!ends_attempt) {
+/* Corrects the outcome or the error of a job that an adapter has marked. */
+static void apply_mark(jobq_job *job, jobq_outcome *outcome)
+{
+    const bool is_done_or_failed = *outcome == JOBQ_OUTCOME_DONE ||
+                                   *outcome == JOBQ_OUTCOME_FAILED ||
+                                   is_permanent_failure(*outcome);
+
+    if (job->suspended || !is_done_or_failed) {
         /* The job will continue, for example after a release, so the mark is dropped. */
         set_cause(job, JOBQ__CAUSE_OUTCOME, JOBQ__REASON_NONE);
     } else if (job->cause.kind == JOBQ__CAUSE_TIMEOUT) {
         if (*outcome == JOBQ_OUTCOME_FAILED)
             *outcome = JOBQ_OUTCOME_TIMED_OUT;
-    } else if (is_final && job->cause.reason != JOBQ__REASON_NONE) {
-        /* The job was not attempted, so the earlier error replaces the framework's. */
+    } else if (is_permanent_failure(*outcome) && job->cause.reason != JOBQ__REASON_NONE) {
+        /* adopt_previous_abort has found the real error, which replaces "too many attempts". */
         job->job_error = job->previous_error;
     }
+}
+
+/* A step (jobqueue/steps.h) is a part of a handler with its own tries. If its last try times out,
+ * the handler gets an error with the class name "timed_out". A job that fails with this error
+ * should be dead as timed out. The same goes for the other ways to be aborted. */
+static void adopt_step_abort(jobq_job *job)
+{
+    job->cause.reason = find_abort_reason(job->job_error.class_name.p);
+}
+
+void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
+{
+    const bool is_marked = job->cause.kind != JOBQ__CAUSE_OUTCOME;
+
+    if (job->must_fail)
+        apply_forced_failure(job, outcome);
+    else if (is_marked)
+        apply_mark(job, outcome);
+    else if (is_permanent_failure(*outcome) && job->steps)
+        adopt_step_abort(job);
 }

@@ -3,15 +3,17 @@
  * The retry policy, which decides whether a job is completed, retried, requeued or dead. The
  * functions are pure: the time and random numbers are passed as arguments.
  *
- *     outcome     how an attempt ended, such as "timed out"
- *     settlement  the store write that applies the policy's decision
- *     header      the options that the job was pushed with
- *     flow        a chain, batch or graph of jobs
- *     run         one call of the handler
- *     step        a part of a handler that has a stored result and its own tries
- *     suspension  a run ends because a step must wait, and a later run continues the attempt
- *     undo        a function that reverses a step (a compensation); undos get a run of their own
- *     stall       a delivery that was cut short without using a try of the job
+ * A worker uses them in this order:
+ *
+ * 1. jobq__policy_init merges the options of the worker, the handler and the push.
+ * 2. jobq__retry_may_start checks that the job has not expired or used up its tries.
+ * 3. After the handler has run, jobq__retry_decide turns the outcome, such as "timed out", into a
+ *    disposition, such as "retry in 10 s". The caller writes that to the store as a settlement.
+ *
+ * Some fields matter only to handlers with steps (jobqueue/steps.h). A step, such as "charge", has
+ * a stored result and its own tries. If a step must wait, the job is "suspended": this run of the
+ * handler ends, and a later run continues. If the job fails for good, one more run calls the steps'
+ * "undos", such as a refund.
  */
 #ifndef JOBQ_CORE_JOB_RETRY_H
 #define JOBQ_CORE_JOB_RETRY_H
@@ -48,26 +50,29 @@ int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 /* A job's effective options. Push options override handler options, which override worker options.
  * The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
-    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases,
-        unknown_handler_timeout_ms, record_starts_from;
+    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases;
+    int64_t unknown_handler_timeout_ms; /* how long the job waits for a worker with its handler */
+    int64_t record_starts_from;         /* an attempt number; see jobq__retry_must_record_start */
     int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
     int64_t keep_dead_ms; /* 0 = forever */
     int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired;
-    bool tries_given;            /* `tries` was set explicitly */
-    bool tracked, until_started; /* the options track and unique_scope=until_started */
-    bool in_flow;                /* the flow needs the result, even if the job is not retained */
-    bool error_class_only;       /* the option errors=class */
-    bool keeps_log;              /* the option job_log, unless errors=class */
-    bool has_attachments;        /* the store may have steps or signals for the job */
-    bool unresolved;             /* the handler's options are not known yet, and so not applied */
+    bool tries_given;      /* `tries` was set explicitly */
+    bool tracked;          /* the producer wants to read the result (the option track) */
+    bool until_started;    /* the job holds its unique key only until it first starts */
+    bool in_flow;          /* a chain, batch or graph needs the job's result */
+    bool error_class_only; /* store only the class of an exception */
+    bool keeps_log;        /* store the lines that the job logs */
+    bool has_attachments;  /* the store may have steps or signals for the job */
+    bool unresolved;       /* the handler's options are not known yet, and so not applied */
     jobq__backoff backoff;
     double jitter;
 } jobq__policy;
 
-/* Computes a job's policy. `worker`, `handler` and `header` may be NULL. If retry_until is set and
- * tries is not set explicitly, the number of tries is unlimited. */
+/* Computes a job's policy. `header` has the options of the push. `worker`, `handler` and `header`
+ * may be NULL. Relative deadlines count from deadline_base_ms, normally the time of the push. If
+ * retry_until is set and tries is not set explicitly, the number of tries is unlimited. */
 void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t deadline_base_ms);
 /* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
@@ -79,8 +84,8 @@ void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
  * extend the job's retention, and has_attachments. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
-/* What really ended an attempt. A framework with its own retry rules may report a plain failure
- * although the cause was another (cause.c). */
+/* What really ended an attempt. For example, Laravel reports "too many attempts" for a job whose
+ * last try has crashed, but the dead job should show the crash (cause.c). */
 enum {
     JOBQ__CAUSE_OUTCOME,        /* what the outcome says */
     JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
@@ -93,18 +98,20 @@ typedef struct {
     bool began_step; /* this run has begun a step; never set in a run for undos */
 } jobq__cause;
 
-/* A disposition: the policy's decision on what happens to the job next. A prefix such as DEAD names
- * the `op` to which a field applies. */
+/* A disposition: the policy's decision on what happens to the job next. `op` is DONE, RETRY (after
+ * delay_ms), REQUEUE (as if never reserved), DEAD, or BLOCK (wait for a concurrency or rate limit).
+ * A comment that starts with one of these applies only to that `op`. */
 typedef struct {
     uint8_t op, reason;      /* JOBQ_OP_*, JOBQ__REASON_* */
     uint8_t cause;           /* JOBQ__CAUSE_* */
     bool omits_failure_hook; /* DEAD: skip the `failed` callback; a framework has done its work */
-    int64_t delay_ms, keep_ms;
-    bool keep_tombstone;    /* keep only the job's id, for deduplication */
+    int64_t delay_ms;
+    int64_t keep_ms;        /* DONE, DEAD: how long the job is retained */
+    bool keep_tombstone;    /* DONE: keep only the job's id, for deduplication */
     bool awaits;            /* RETRY: a signal or the end of child jobs ends the delay */
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
-    bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
+    bool is_skipped;        /* DONE: the job did not run; its chain, batch or graph has stopped */
     bool leaves_undos;      /* DEAD: some steps have not been undone */
     bool begins_undos;      /* RETRY: the next run undoes the failed or cancelled job */
     jobq_slice lane;        /* BLOCK: the list of blocked jobs to move to; NULL = unchanged */
@@ -130,15 +137,17 @@ static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
 #define JOBQ__CANCELLED_TEXT "cancelled before it started"
 /* Stored as the result error of a tracked job that expired with on_expire=drop. */
 #define JOBQ__DROPPED_TEXT "the job expired before it started and was dropped"
-/* The error of a job whose limits were exhausted by crashes detected through expired leases. */
+/* The error of a job that has run out of tries or crashes because its worker died. */
 #define JOBQ__LOST_TEXT "the process or the worker that ran the job died"
+
+/* DROP discards an expired job instead of making it dead (on_expire=drop). */
 enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
 /* Checks the job's limits before its handler starts. Returns a JOBQ__START_* value and, unless that
  * is RUN, sets *reason_out. */
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out);
-/* Builds the disposition of a job that will not be started. Unless `start` is JOBQ__START_DROP, the
- * job becomes dead with `reason`. A dropped job is retained only if it is tracked or idempotent. */
+/* Builds the disposition of a job that jobq__retry_may_start has refused with `start` and `reason`.
+ * A dropped job is retained only if it is tracked or has a deduplication window. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
@@ -147,9 +156,10 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_de
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
-/* Whether the start must be stored before the handler runs: this is the final attempt, the option
- * record_starts_from applies, or a worker has already died while holding the job. Only a stored
- * start counts as a crash if the worker dies, so without it the job could exceed its limits. */
+/* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
+ * requeued without using a try, unless their start was stored. A job with one try could thus run
+ * twice. The extra write is made for the final attempt, from the attempt record_starts_from on, and
+ * if a worker has already died while holding the job. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 /* Returns false for outcomes that are determined before the handler starts. */
@@ -160,20 +170,20 @@ static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 }
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
-/* Resets the failures, crashes, releases and stalls. Each stored step gives a job all its tries
- * again. */
+/* Gives a job all its tries again, by resetting its failures, crashes, releases and stalls. This
+ * happens whenever one of its steps is stored. */
 void jobq__retry_reset_counters(jobq_counters *counters);
 /* Whether a run that ends like this inside a step uses a try of that step. */
 bool jobq__outcome_interrupts_step(jobq_outcome outcome);
-/* Counts a run that was interrupted inside a step. It increments `suspensions`, which has no limit,
- * instead of a counter that could end the job. It also sets `stalls` to 1, from which the next run
- * learns that the step has used a try. */
+/* Counts a run that was interrupted inside a step, for example by a timeout. That must use a try of
+ * the step and none of the job, so the run counts as a suspension. The step itself may have stored
+ * nothing yet, so `stalls` is set to 1 as a note to the next run that the try was used. */
 void jobq__retry_count_interrupted_step(jobq_counters *counters);
-/* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
- * history. */
+/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* If a job's lease expires this many times in a row, these stalls count as one crash. */
+/* A stall is a delivery that was lost to an expired lease. It uses no try, but this many in a row
+ * count as one crash. */
 enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* The input to the retry decision. */

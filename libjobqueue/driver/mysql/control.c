@@ -15,6 +15,10 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
+/* How every write in this file runs: in a transaction, and with the result JOBQ_EUNKNOWN if the
+ * server's reply is lost. */
+#define WRITE_FLAGS (MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN)
+
 /* Applies a pause, resume or restart, if one is requested, and reads the resulting state. */
 static int apply_control(mysql_store *store, void *context)
 {
@@ -41,23 +45,21 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 {
     const bool writes = control->action != JOBQ_CONTROL_READ;
 
-    return jobq__mysql_run_operation(
-        handle, writes ? MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN : MYSQL_AUTOCOMMIT, apply_control,
-        control);
+    return jobq__mysql_run_operation(handle, writes ? WRITE_FLAGS : MYSQL_AUTOCOMMIT, apply_control,
+                                     control);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-/* The columns of SQL_UNFINISHED_JOBS_LOCK. The unique key is NULL unless the job has a successor (a
- * job that waits for that key). */
+/* The columns of SQL_UNFINISHED_JOBS_LOCK. */
 enum {
-    JOB_INDEX,
+    JOB_INDEX, /* the position of the job's id in the request */
     JOB_SEQ,
     JOB_STATE,
     JOB_HISTORY,
-    JOB_KEY,
-    JOB_HAS_ATTACHMENTS,
-    JOB_JOURNAL_COLUMNS
+    JOB_KEY,             /* its unique key if it has a successor, and otherwise NULL */
+    JOB_HAS_ATTACHMENTS, /* it has saved progress or received signals */
+    JOB_JOURNAL_COLUMNS  /* the first of the columns that the journal needs */
 };
 /* Cancelling appends to each job's history of attempts. One UPDATE carries a bounded number of
  * histories, because the server searches that list once for each job. */
@@ -80,8 +82,7 @@ typedef struct {
     size_t waiting_count, hook_count, reserved_count;
 } locked_jobs;
 
-/* Adds the job in `row` to those that will be cancelled, and reports its end in the journal of job
- * events (journal.c). */
+/* Adds the job in `row` to those that will be cancelled, and reports its end in the journal. */
 static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
                            const jobq__sql_rows *row, locked_jobs *locked)
 {
@@ -140,8 +141,8 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
     return rc;
 }
 
-/* Returns how many waiting jobs from `first` on can share an UPDATE, which has a single
- * retention. */
+/* Returns how many waiting jobs from `first` on can share one UPDATE. They must have the same
+ * retention period, and their histories must fit the bounds above. */
 static size_t count_similar_jobs(const locked_jobs *locked, size_t first)
 {
     size_t end = first, bytes = 0;
@@ -159,31 +160,36 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
 
     for (size_t first = 0; first < locked->waiting_count && rc == 0;) {
         const size_t count = count_similar_jobs(locked, first);
-        const mysql_call call = {.sql = SQL_WAITING_JOBS_CANCEL,
-                                 .args =
-                                     ARGS(int_list_arg(locked->seqs + first, count),
-                                          int_arg(reason), int_arg(locked->retentions_ms[first]),
-                                          bytes_list_arg(locked->histories + first, count)),
-                                 .repeat = jobq__mysql_padded_length(count)};
+        const mysql_arg seqs = int_list_arg(locked->seqs + first, count);
+        const mysql_arg histories = bytes_list_arg(locked->histories + first, count);
+        const int64_t retention_ms = locked->retentions_ms[first];
+        /* The statement repeats a section for each job, to select its history. The count is rounded
+         * up, so that few variants have to be prepared. */
+        const mysql_call update = {
+            .sql = SQL_WAITING_JOBS_CANCEL,
+            .args = ARGS(seqs, int_arg(reason), int_arg(retention_ms), histories),
+            .repeat = jobq__mysql_padded_length(count)};
 
-        rc = jobq__mysql_run_call(store, &call);
-        if (rc == 0 && locked->retentions_ms[first] > 0)
-            rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
+        rc = jobq__mysql_run_call(store, &update);
+        if (rc == 0 && retention_ms > 0) /* this statement uses only `seqs` */
+            rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, update.args);
         first += count;
     }
     return rc;
 }
 
-static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *params,
+/* Deletes the waiting jobs or makes them dead. Then passes their unique keys to their successors,
+ * and enqueues their `failed` callbacks. */
+static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *options,
                                const locked_jobs *locked)
 {
     int rc;
 
-    if (params->deletes)
+    if (options->deletes)
         rc = jobq__mysql_run(store, SQL_JOBS_DELETE,
                              ARGS(int_list_arg(locked->seqs, locked->waiting_count)));
     else
-        rc = mark_dead(store, locked, params->reason);
+        rc = mark_dead(store, locked, options->reason);
 
     for (size_t i = 0; i < locked->waiting_count && rc == 0; i++)
         if (locked->keys[i].p)
@@ -191,10 +197,31 @@ static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *par
     return rc < 0 ? rc : jobq__mysql_push_failure_hooks(store, locked->hooks, locked->hook_count);
 }
 
+/* Asks the workers to stop the reserved jobs. A soft request asks the handler to stop, and a hard
+ * one stops it by force. */
+static int request_cancellation(mysql_store *store, const locked_jobs *locked, bool is_hard)
+{
+    const int rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
+                                   ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),
+                                        int_arg(is_hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
+
+    if (rc != 0)
+        return rc;
+    return jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
+                           ARGS(int_arg(/* is_restart */ false)));
+}
+
+/* Takes back an earlier request_cancellation. */
+static int withdraw_cancel_requests(mysql_store *store, const locked_jobs *locked)
+{
+    return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,
+                           ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count)));
+}
+
 static int cancel(mysql_store *store, void *context)
 {
     const cancel_call *call = context;
-    const jobq_cancel_params *params = &call->jobs[0]; /* all jobs have the same options */
+    const jobq_cancel_params *options = &call->jobs[0]; /* all jobs have the same options */
     locked_jobs *locked = jobq_batch_alloc(&store->scratch, sizeof(*locked));
     jobq_push *hooks = jobq_batch_alloc(&store->scratch, call->count * sizeof(*hooks));
     int rc;
@@ -204,28 +231,18 @@ static int cancel(mysql_store *store, void *context)
     locked->hooks = hooks;
     rc = lock_unfinished_jobs(store, call, locked);
     if (rc == 0 && locked->waiting_count > 0)
-        rc = cancel_waiting_jobs(store, params, locked);
-    if (rc < 0 || locked->reserved_count == 0 || params->only_waiting)
+        rc = cancel_waiting_jobs(store, options, locked);
+    if (rc < 0 || locked->reserved_count == 0 || options->only_waiting)
         return rc;
 
-    if (params->withdraws) /* the call takes back an earlier cancel request */
-        return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,
-                               ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count)));
-    /* Only its worker can stop a reserved job. A soft request asks the handler to stop, and a hard
-     * one stops it by force. */
-    rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
-                         ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),
-                              int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
-    if (rc != 0)
-        return rc;
-    return jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
-                           ARGS(int_arg(/* is_restart */ false)));
+    if (options->withdraws)
+        return withdraw_cancel_requests(store, locked);
+    return request_cancellation(store, locked, options->hard);
 }
 
 int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, cancel,
-                                     &(cancel_call){jobs, count});
+    return jobq__mysql_run_operation(handle, WRITE_FLAGS, cancel, &(cancel_call){jobs, count});
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
@@ -266,12 +283,14 @@ static int collect_jobs_to_clear(mysql_store *store, clear_call *call, int state
 
 static int clear(mysql_store *store, void *context)
 {
+    /* All states of waiting jobs. A rescued job is ready again after its worker died, and a blocked
+     * one waits for a limit. */
     static const int states[] = {SQL_STATE_READY, SQL_STATE_RESCUED, SQL_STATE_BLOCKED,
                                  SQL_STATE_DELAYED, SQL_STATE_SUCCESSOR};
     clear_call *call = context;
     int rc = 0;
 
-    call->count = call->key_count = 0;
+    call->count = call->key_count = 0; /* the transaction may be a retry */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && call->count < call->limit && rc == 0; i++)
         rc = collect_jobs_to_clear(store, call, states[i]);
     if (rc == 0 && call->count)
@@ -286,8 +305,7 @@ int jobq__mysql_clear(void *handle, jobq_clear_params *params)
     clear_call call = {.queue = params->queue,
                        .keeps_attached = params->keeps_attached,
                        .limit = params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH};
-    const int rc =
-        jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, clear, &call);
+    const int rc = jobq__mysql_run_operation(handle, WRITE_FLAGS, clear, &call);
 
     if (rc == 0) {
         params->cleared = call.count;

@@ -6,9 +6,13 @@
  *
  * Each fetch reports which queues have such work. This file runs a "round" (one iteration of the
  * coordinator) for each. It then tells the caller to fetch again if a job may have become ready
- * that should run before the fetched one. A round's "demand" is how many waiting jobs it should
- * make ready, and its "claim" is the lock that keeps other processes from running one at the same
- * time.
+ * that should run before the fetched one.
+ *
+ * For example, a caller fetches from "high,low" and gets a job of "low", because the jobs of "high"
+ * wait for a rate limit. The round for "high" makes one of them ready, so the caller fetches again.
+ *
+ * A round's `demand` is how many waiting jobs it should make ready. Its "claim" is a lock that
+ * keeps other processes from running a round for the same queue.
  */
 #include "orchestration/coordinator/on_reserve.h"
 
@@ -26,6 +30,8 @@ static bool run_round(jobq_queue *queue, jobq__round_params *round)
 {
     int rc;
 
+    /* The previous round's duration determines how long the claim lasts, and the number of
+     * consecutive failures determines the backoff. */
     round->duration_ms = queue->round_duration_ms;
     round->failures = queue->round_failures;
     rc = jobq__count_if_failed(queue, jobq__coordinator_meet_demand(queue->store, round));
@@ -44,7 +50,7 @@ static bool has_more_work(const jobq__round_params *round)
  *
  * A round examines only the first waiting jobs, and limits may hold back all of those. If the
  * caller needs a job, further rounds look behind them, because the queue would otherwise seem
- * empty. The search has a time limit, since a job whose row is locked stays in front. */
+ * empty. The search has a time limit, because rounds cannot get past a job whose row is locked. */
 static bool run_rounds(jobq_queue *queue, jobq__round_params *round, bool needs_job)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + MAX_SEARCH_MS;
@@ -59,12 +65,31 @@ static bool run_rounds(jobq_queue *queue, jobq__round_params *round, bool needs_
     return false;
 }
 
+/* For a caller that has fetched nothing: whether another fetch may find a job after this round.
+ * Remaining work does not count if it waits for a locked row (found_lock). */
+static bool may_have_any_job(const jobq__round_params *round)
+{
+    return round->added > 0 || (round->committed && !round->found_lock && has_more_work(round));
+}
+
+/* For a caller that has fetched `job`: whether the round for queue i may have made a job ready that
+ * should run first. Queues are listed in order of precedence. */
+static bool may_have_better_job(const jobq__round_params *round, const jobq_record *job,
+                                const jobq__queue_demand *demands, size_t i)
+{
+    if (demands[i].fetched > 0) /* `job` is from this queue */
+        return round->admitted_priority > job->priority;
+    for (size_t earlier = 0; earlier < i; earlier++)
+        if (demands[earlier].fetched > 0)
+            return false;
+    return round->added > 0;
+}
+
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
 {
     jobq__queue_demand *demands =
         jobq_batch_alloc(fetch->out, fetch->queue_count * sizeof(*demands));
     const jobq_record *job = fetch->out->first; /* the only fetched job, or NULL */
-    bool is_earlier_queue = true; /* queue i is listed before that of `job`, or there is no job */
     bool fetch_again = false, is_locked_by_other = false;
 
     if (!demands)
@@ -74,25 +99,18 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
         jobq__round_params round = {.queue = fetch->queues[i],
                                     .demand = demands[i].demand,
                                     .min_priority = demands[i].min_priority};
+        const bool is_unclaimed = fetch->status[i].claimed_until_ms <= fetch->now_ms;
 
-        is_earlier_queue &= demands[i].fetched == 0;
         if (!jobq__round_has_work(&fetch->status[i], round.demand, round.min_priority,
                                   fetch->now_ms))
             continue;
-        /* While another process has the claim, no round is run, and `committed` stays false. */
-        if (fetch->status[i].claimed_until_ms <= fetch->now_ms &&
-            !run_rounds(queue, &round, /* needs_job */ !job))
+        if (is_unclaimed && !run_rounds(queue, &round, /* needs_job */ !job))
             continue;
+        /* Nothing is committed if another process had the claim, or has taken it since the
+         * fetch. */
         is_locked_by_other |= !round.committed;
-
-        /* Another fetch is worthwhile if the round has added a job to an earlier queue, or one of a
-         * higher priority to the same queue. So it is if the caller has no job and work remains,
-         * unless that work waits for a locked row. */
-        fetch_again |= is_earlier_queue && round.added > 0;
-        if (job && demands[i].fetched > 0)
-            fetch_again |= round.admitted_priority > job->priority;
-        if (!job && round.committed && !round.found_lock)
-            fetch_again |= has_more_work(&round);
+        fetch_again |=
+            job ? may_have_better_job(&round, job, demands, i) : may_have_any_job(&round);
     }
 
     /* Another process is running a round. Reporting an empty queue would make the caller sleep for
@@ -105,6 +123,8 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
     return fetch_again;
 }
 
+/* Called when a job's outcome has been stored, which may let the next job of a flow or limit
+ * start. */
 void jobq__coordinate_after_settlement(jobq_queue *queue, jobq_slice name)
 {
     jobq__round_params round = {.queue = name};

@@ -2,9 +2,11 @@
  *
  * How flows (chains, batches and graphs) are stored. See also doc/internals/flows.md.
  *
- * The jobs of a flow are its "members". Each member and callback has an index, from which its job
- * id is derived. The flow's data is in the key-value map of its "home" queue, which is the queue of
- * its first member. It consists of:
+ * The jobs of a flow are its "members". Its callbacks, such as a batch's `catch`, also run as jobs.
+ * Each member and callback has an index, from which its job id is derived.
+ *
+ * Every queue has a key-value map in the store, which is read and written through a transaction
+ * (`txn`). A flow's data is in the map of its "home" queue, the queue of its first member:
  *
  * - the summary, one record with the flow's state and counters;
  * - a node for each job that waits for others or is waited for;
@@ -16,8 +18,9 @@
  * Other terms:
  *
  * - The "creator" is the process that stores the flow. It stores a large one in several "chunks".
- * - The "parent", if there is one, is the job that has started the members as its child jobs. It
- *   "withdraws" (cancels) the flow if it stops waiting, and "reopens" it if it is retried.
+ * - A job can start child jobs and wait for them. The children are then the members of a flow, and
+ *   the job is its "parent". If the parent stops waiting, it "withdraws" (cancels) the flow. If the
+ *   parent is retried, it "reopens" the flow.
  * - An "erasure" is a request to delete all data that matches a filter, such as one user's.
  * - A slice is "absent" if its pointer is NULL.
  */
@@ -31,8 +34,9 @@
 
 /* ---- ids ------------------------------------------------------------------------------------- */
 
-/* The creator numbers its members from 0. Running members may add others at the same time, so those
- * are numbered separately. */
+/* Indexes have three ranges. The creator numbers its members from 0. A running member may add more
+ * members while the creator is still storing chunks, so added members have a range of their own.
+ * The last range is for callbacks. */
 #define JOBQ__FIRST_ADDED_INDEX INT64_C(0x80000000)
 #define JOBQ__FIRST_CALLBACK_INDEX INT64_C(0xfffffff0)
 
@@ -48,13 +52,14 @@ void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
 /* The inverse. Returns -1 if either id is malformed. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 
-/* A "member key" is the label by which the application refers to a member. Returns the default: "7"
- * for the creator's member 7, or "#0" for the first added one. */
+/* A "member key" is the application's label for a member, such as "resize". It is not a key of the
+ * map. Returns the default label: "7" for the creator's member 7, or "#0" for the first added
+ * member. */
 jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
 
 /* ---- keys of the key-value map --------------------------------------------------------------- */
 
-/* Summaries sort from the newest flow to the oldest. */
+/* The key of the summary. These keys sort from the newest flow to the oldest. */
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
 /* The inverse. Returns false if no flow has that key. */
 bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
@@ -62,7 +67,7 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
  * gives the common prefix of these keys. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
 
-/* An empty key that exists while the flow is unfinished or unreadable, so that `doctor` need not
+/* A marker that exists while the flow is unfinished or unreadable, so that `doctor` need not
  * read all summaries. These keys sort from the oldest flow to the newest. */
 jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
 
@@ -70,10 +75,11 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 /* The key of a jobq__node, which exists until the node's dependents have been notified. */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
+/* The key of the number of members that this one still waits for. A waiting member without this key
+ * waits for one, as in a chain. */
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* A key that exists while a job is dead. Its value is empty unless the summary counts the job as
- * `cancelled`. An absent `job_id` gives their common prefix. */
+/* A marker that exists while a job is dead. Its value is "c" if the summary counts the job in
+ * `cancelled`, and otherwise empty. An absent `job_id` gives the common prefix of these keys. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* The key of the outcome of a child job that has failed (parent.h). */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
@@ -81,9 +87,9 @@ jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t ind
  * are kept, so that an erasure can find the flow. The values are encoded jobq__stored_result. */
 jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow);
-/* The key of a member's result. `key` is the member key; if that is absent, the default for `index`
- * is used. The value is an encoded jobq__stored_result, JOBQ__RESULT_OF_SKIPPED or one of the
- * strings below. */
+/* The key of a member's result. `key` is the member's label, or absent for the default label of
+ * `index`. The value is an encoded jobq__stored_result. For a member without a result, it is
+ * JOBQ__RESULT_OF_SKIPPED or one of the strings below. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
 #define JOBQ__RESULT_OF_ERASED "erased"      /* stored before an erasure deletes the job */
@@ -115,32 +121,40 @@ typedef struct {
     jobq__flow_failure failure;
     /* From here on, all fields are int64_t, because format.c stores them as an array. */
     int64_t kind, state; /* jobq_flow_kind, jobq_flow_state */
-    /* Whether the member in `failure` is still failed. Its retry clears only this flag, because the
-     * `catch` callback may still need the details. */
+    /* Whether the member in `failure` is still failed. If that member is retried, this flag is
+     * cleared but `failure` is kept, because the `catch` callback may not have read it yet. */
     int64_t has_failure;
     int64_t cancels_on_failure;
-    int64_t keep_for_ms;    /* how long the finished flow is retained */
-    int64_t keep_dead_ms;   /* how long cancelled members are retained */
-    int64_t cancels_hard;   /* the cancellation also interrupts running members */
-    int64_t is_discarded;   /* it was unreadable or is being erased, and ignores its events */
-    int64_t is_sealed;      /* the creator will store no more members */
-    int64_t created, added; /* counts of the creator's members, and of those added later */
-    int64_t started, done, failed; /* a member is started when it is enqueued */
+    int64_t keep_for_ms;  /* how long the finished flow is retained */
+    int64_t keep_dead_ms; /* how long cancelled members are retained */
+    int64_t cancels_hard; /* the cancellation also interrupts running members */
+    int64_t is_discarded; /* the flow ignores events: it was unreadable or is being erased */
+    int64_t is_sealed;    /* the creator will store no more members */
+
+    /* Numbers of jobs. The flow has created + added members in total. */
+    int64_t created; /* members that the creator has stored */
+    int64_t added;   /* members that running members have added */
+    int64_t started; /* members that have been enqueued, including those that have ended */
+    int64_t done, failed;
     int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
     int64_t dead;           /* the members and callbacks that are dead jobs now */
     int64_t notifying;      /* done members whose dependents have not all been notified */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
-    int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
-    int64_t triggered;                           /* a bit for each callback that was triggered */
+
+    /* For each jobq_flow_callback_kind, the size of the callback's node, or 0 if there is none. */
+    int64_t callback_bytes[JOBQ_FLOW_CALLBACKS];
+    int64_t triggered; /* bit (1 << kind) is set once that callback has been triggered */
+
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
     int64_t changed_at_ms; /* when advance.c last stored the summary; 0 = never */
+
     /* Only with a parent: */
     int64_t is_withdrawn; /* the parent no longer waits for the members */
-    int64_t is_reported;  /* the parent has been given their outcomes */
-    int64_t result_bytes; /* the size of those outcomes so far */
+    int64_t is_reported;  /* the parent has been given the members' results and errors */
+    int64_t result_bytes; /* the size of those results and errors so far */
     int64_t generation;   /* how often the parent has reopened the flow */
-    int64_t retrying;     /* dead members whose retry the reopened flow still awaits */
-    int64_t cancelled;    /* those of the dead jobs that were cancelled, but not by a withdrawal */
+    int64_t retrying;     /* after a reopening: dead members that have yet to be retried */
+    int64_t cancelled;    /* dead jobs that someone other than the parent has cancelled */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -158,8 +172,9 @@ void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_sli
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
 
-/* How long a summary with `is_discarded` is retained. It keeps the flow's members from starting, so
- * it must outlast the delayed ones. */
+/* How long a summary with `is_discarded` is retained. A worker reads the summary before it starts a
+ * member, and skips the members of such a flow. The summary must therefore still exist when a
+ * delayed member becomes due. */
 #define JOBQ__KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
 /* Maps a position from 0 to created + added - 1 to an index. The creator's members come first. */
@@ -205,7 +220,9 @@ void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-/* A node is what the flow keeps of a callback, or of a member of a chain or graph. */
+/* A node holds a callback, or a member of a chain or graph, until the job can be enqueued. It also
+ * lists the members that wait for the job. In the chain A, B, C, the node of B has B's job and the
+ * dependent C. When B is done, C is "notified": it has one member fewer to wait for. */
 typedef struct {
     jobq_slice dependents; /* the encoded jobq__dependent entries */
     jobq_slice push;       /* the encoded job; empty once it has been enqueued */
@@ -233,8 +250,8 @@ typedef struct {
     int64_t created_at_ms;    /* of the flow */
 } jobq__flow_job;
 
-/* Decodes any key of the kind JOBQ__KEY_FLOW_DATA. The job points into `item` and the arena.
- * Returns 1, 0 if the key has no job, or JOBQ_ENOMEM. */
+/* Extracts the job from an entry of the map that is under a jobq__flow_data_prefix. The job points
+ * into `item` and the arena. Returns 1, 0 if the entry has no job, or JOBQ_ENOMEM. */
 int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out);
 
 /* ---- the outline ----------------------------------------------------------------------------- */
@@ -242,7 +259,7 @@ int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 /* Nodes disappear as a chain or graph runs. Its outline keeps what is needed to list the members,
  * and never changes. One key holds the entries of JOBQ__OUTLINE_PAGE consecutive members. */
 typedef struct {
-    jobq_slice key; /* absent in a chain */
+    jobq_slice key; /* the member's label; absent in a chain */
     jobq_slice name, queue;
     jobq_slice dependencies; /* the encoded indexes of up to JOBQ__OUTLINE_DEPENDENCIES members */
     bool is_damaged;         /* the slices are then absent */
@@ -257,31 +274,43 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The types of events. Those below 16 are the jobq_job_event values ("job events"), whose `data` is
- * the result of a done job, and otherwise the job's queue. The order matters: all types before PUSH
- * are for the home queue. */
+/* The types of events, with the fields of jobq__flow_event that each one uses. The order matters:
+ * the home queue handles all types before PUSH, and a member's queue handles the others.
+ *
+ * The types below 16 are the values of jobq_job_event, which say what has happened to a member.
+ * `index`, `job_id` and `key` identify the member. `count` is the reason code of a dead job. `data`
+ * is the result of a done job, and otherwise the job's queue. */
 enum {
-    /* For the home queue: */
-    JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */
-    JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
-    JOBQ__FLOW_EVENT_ABANDON,    /* the creator has given up before the last chunk */
-    JOBQ__FLOW_EVENT_CANCEL,     /* `count` is 1 if running members must be interrupted */
-    JOBQ__FLOW_EVENT_WITHDRAW,   /* like CANCEL, from the parent; `index` is the generation */
-    JOBQ__FLOW_EVENT_ADD,        /* add the encoded job in `data` as a member */
-    /* For the queue of a member: */
-    JOBQ__FLOW_EVENT_PUSH,          /* enqueue the encoded job in `data` */
-    JOBQ__FLOW_EVENT_POLL,          /* only makes the queue process its pending events */
-    JOBQ__FLOW_EVENT_CANCEL_MEMBERS /* cancel_members.c defines `data` */
+    /* The creator has stored a chunk. `index` is the number of members so far, `count` is how many
+     * the chunk has enqueued, and `data` lists the members' queues. */
+    JOBQ__FLOW_EVENT_CHUNK = 16,
+    /* Like CHUNK, for the last chunk. */
+    JOBQ__FLOW_EVENT_SEAL,
+    /* The creator has given up before the last chunk. */
+    JOBQ__FLOW_EVENT_ABANDON,
+    /* Cancels the flow. `count` is 1 if running members must be interrupted. */
+    JOBQ__FLOW_EVENT_CANCEL,
+    /* Like CANCEL, but sent by the parent. `index` is the flow's `generation` that it refers to. */
+    JOBQ__FLOW_EVENT_WITHDRAW,
+    /* Adds the encoded job in `data` as a member. */
+    JOBQ__FLOW_EVENT_ADD,
+
+    /* Enqueues the encoded job in `data`. */
+    JOBQ__FLOW_EVENT_PUSH,
+    /* Only makes the queue process its pending events. */
+    JOBQ__FLOW_EVENT_POLL,
+    /* Cancels the flow's jobs in the queue. cancel_members.c defines `data`. */
+    JOBQ__FLOW_EVENT_CANCEL_MEMBERS
 };
 
-/* The meaning of `index`, `count` and `data` depends on the type; see above. */
 typedef struct {
     uint8_t type;
     jobq_slice to; /* the queue that must handle the event; other queues forward it */
     jobq_slice flow;
-    int64_t index, count;   /* job events: the member's index, and the reason if it is dead */
-    jobq_slice job_id, key; /* job events: the job's id, and its member key if it has one */
-    jobq_slice data;        /* CHUNK, SEAL: the summary's `queues` */
+    /* The arguments, which are described with each type above: */
+    int64_t index, count;
+    jobq_slice job_id, key;
+    jobq_slice data;
 } jobq__flow_event;
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);

@@ -44,6 +44,7 @@ size_t jobq__demand_queued(const jobq__child_state *child)
                                                      : 0;
 }
 
+/* Whether the child has been full for so long that a job queued in it is unlikely to start soon. */
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     return child->running_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
@@ -72,50 +73,80 @@ static size_t max_queued(const jobq__scheduler *scheduler)
     return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
 }
 
+/* Whether the job's handler is not known yet (resolve.h). A child does not run such a job. It only
+ * looks up the handler and sends the job back. */
+static bool needs_handler_lookup(const jobq__inflight *inflight)
+{
+    return inflight->delivery->policy.unresolved;
+}
+
+/* Whether the job may wait in a child that has no room to start it now. */
+static bool can_queue(const jobq__scheduler *scheduler, const jobq__child_state *child,
+                      const jobq__inflight *inflight)
+{
+    const size_t job_concurrency = inflight->delivery->concurrency;
+    const size_t child_concurrency = jobq__demand_concurrency(child);
+    const bool job_is_async = job_concurrency > 1, child_is_async = child_concurrency > 1;
+
+    /* If job B were queued behind the lookup for job A, B would start while A is being sent
+     * back. */
+    if (needs_handler_lookup(inflight) ||
+        (child->assigned.last && needs_handler_lookup(child->assigned.last)))
+        return false;
+    /* A job with a write-ahead must start right after that write. It can therefore neither wait in
+     * a child, nor have another job take the room that is planned for it. */
+    if (inflight->delivery->write_ahead || child->planned > 0)
+        return false;
+    /* Exclusive and async jobs never share a child, and a job must allow as many concurrent jobs as
+     * the child runs. */
+    if (job_is_async != child_is_async || job_concurrency < child_concurrency)
+        return false;
+    return !jobq__demand_is_slow(scheduler, child) &&
+           jobq__demand_load(child) < child_concurrency + max_queued(scheduler);
+}
+
 /* Whether the child can take the job, either to start it now or to queue it. */
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
                           const jobq__inflight *inflight)
 {
-    const size_t concurrency = inflight->delivery->concurrency,
-                 child_concurrency = jobq__demand_concurrency(child);
     const size_t load = jobq__demand_load(child);
 
     if (!is_available(scheduler, child))
         return false;
-    if (load < child_concurrency)
-        return load < concurrency;
-    /* The child is busy, so the job would be queued. If a job's handler is not known yet
-     * (resolve.h), the child only looks it up and sends the job back. A job queued behind it would
-     * overtake it. */
-    if (inflight->delivery->policy.unresolved ||
-        (child->assigned.last && child->assigned.last->delivery->policy.unresolved))
-        return false;
-    /* A job with a write-ahead must start right after that write, and must not be overtaken
-     * meanwhile. Exclusive and async jobs never share a child. */
-    if (inflight->delivery->write_ahead || child->planned > 0 ||
-        (concurrency > 1) != (child_concurrency > 1))
-        return false;
-    return concurrency >= child_concurrency && !jobq__demand_is_slow(scheduler, child) &&
-           load < child_concurrency + max_queued(scheduler);
+    if (load >= jobq__demand_concurrency(child))
+        return can_queue(scheduler, child, inflight);
+    /* The child has room, but the job has its own limit: an exclusive job needs an empty child. */
+    return load < inflight->delivery->concurrency;
 }
 
-/* Logs the job's start in verbose mode. Once the job has run for REPORT_RUNNING_MS, this adds it to
- * the next heartbeat, and copies it so that the memory of its fetch can be freed. */
+static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->marked_running && inflight->is_long_running)
+        return;
+    inflight->marked_running = inflight->is_long_running = true;
+    scheduler->jobs->running_list_changed = true;
+}
+
+static void log_start_once(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->start_logged || inflight->delivery->is_hook_job)
+        return;
+    inflight->start_logged = true;
+    jobq__logger_processing(scheduler->logger, inflight->delivery);
+}
+
 static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflight, int64_t ran_ms)
 {
-    if (inflight->delivery->policy.unresolved) /* only the resolver is running */
+    if (needs_handler_lookup(inflight))
         return;
-    if (ran_ms >= REPORT_RUNNING_MS && !(inflight->marked_running && inflight->is_long_running)) {
-        inflight->marked_running = inflight->is_long_running = true;
-        scheduler->jobs->running_list_changed = true;
-    }
-    if (ran_ms >= REPORT_RUNNING_MS)
+    if (ran_ms >= REPORT_RUNNING_MS) {
+        report_in_heartbeat(scheduler, inflight);
+        /* Jobs that were fetched together share memory. A long job gets a copy of its data, so that
+         * it does not keep all of that memory allocated. */
         jobq__jobs_detach_record(scheduler, inflight);
-    if (scheduler->settings->verbose && !inflight->start_logged &&
-        !inflight->delivery->is_hook_job) {
-        inflight->start_logged = true;
-        jobq__logger_processing(scheduler->logger, inflight->delivery);
     }
+    if (scheduler->settings->verbose)
+        log_start_once(scheduler, inflight);
 }
 
 /* Reads the child's running jobs from shared memory. Sets running_ms to the age of the youngest, or
@@ -159,18 +190,22 @@ bool jobq__child_is_live(const jobq__child_state *child)
 static bool track_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__slot *slot = child->slot;
-    const uint64_t tail = atomic_load(&slot->jobs.tail);
+    const uint64_t read_position = atomic_load(&slot->jobs.tail);
 
-    if (tail != child->unread_from || jobq__slot_running(slot) >= jobq__demand_concurrency(child) ||
+    /* The clock restarts if the child has read a message, is full, or has nothing to read. */
+    if (read_position != child->unread_from ||
+        jobq__slot_running(slot) >= jobq__demand_concurrency(child) ||
         jobq__ring_is_empty(&slot->jobs)) {
         if (child->stuck)
             child->last_stuck_ms = scheduler->now_ms - child->unread_since_ms;
-        child->unread_from = tail;
+        child->unread_from = read_position;
         child->unread_since_ms = scheduler->now_ms;
     }
     return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_ms;
 }
 
+/* Recomputes the child's state for this iteration. A child is `vetoed` if the application's
+ * listener for the `looping` event, which fires before each job, has returned false or failed. */
 static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
@@ -231,9 +266,9 @@ static void keep_earliest_rest_end(jobq__scheduler *scheduler, const jobq__child
         input->fetch.rest_until_ms = child->rest_until_ms;
 }
 
-/* Returns how many jobs to fetch for the child's free capacity: at most one more than the child
- * already has. A fetch cannot select async jobs, so filling the capacity at once could reserve many
- * exclusive jobs, which this child cannot run together. */
+/* Returns how many jobs to fetch for the child's free capacity. Suppose that it runs one async job
+ * and has room for 99 more. The next 99 jobs in the queue might all be exclusive, and would then
+ * wait here. So the child asks for at most one more job than it has, and fills up gradually. */
 static size_t jobs_wanted_by(const jobq__child_state *child)
 {
     const size_t count = child->assigned.count, child_concurrency = jobq__demand_concurrency(child);
@@ -243,17 +278,28 @@ static size_t jobs_wanted_by(const jobq__child_state *child)
     return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
 }
 
-/* Whether to prefetch nothing for now, to save store calls for jobs with a write-ahead.
- * - If no write-ahead is pending but the next job needs one, the fetch can share that later call.
- * - If one is pending, the fetch shares its call only once the spare jobs have fallen to half of
- *   prefetch_left (the unused allowance). Otherwise jobs would be fetched a few at a time. */
-static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t prefetch_left)
+/* Whether to prefetch nothing for now. Each write-ahead takes a store call, which can also fetch
+ * jobs. prefetch_left is the unused part of the prefetch allowance. */
+static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_by_children,
+                               int64_t prefetch_left)
 {
     const jobq__inflight_list *prefetched = &scheduler->jobs->prefetched;
+    const int64_t spare_jobs = (int64_t)prefetched->count - wanted_by_children;
 
+    /* If the next job will need a write-ahead, wait for that call instead of making one now. */
     if (scheduler->write_ahead->pending == 0)
         return prefetched->first && prefetched->first->delivery->write_ahead;
-    return (int64_t)prefetched->count > scheduler->input.fetch.demand + prefetch_left / 2;
+    /* A call is about to be made. Refilling in every such call would fetch jobs a few at a time, so
+     * wait until half of the spare jobs are used up. */
+    return spare_jobs > prefetch_left / 2;
+}
+
+/* After returning prefetched jobs that waited too long, the worker briefly fetches nothing for
+ * children that have jobs. It would otherwise take the returned jobs before other workers can. */
+static bool yields_to_other_workers(const jobq__scheduler *scheduler,
+                                    const jobq__child_state *child)
+{
+    return child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms;
 }
 
 /* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
@@ -268,10 +314,7 @@ static void compute_demand(jobq__scheduler *scheduler)
         const jobq__child_state *child = &scheduler->children[i];
 
         prefetch_left -= (int64_t)jobq__demand_queued(child);
-        /* Just after this worker has returned jobs that waited too long, only empty children count,
-         * so that other workers can take those jobs. */
-        if (!is_available(scheduler, child) ||
-            (child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms))
+        if (!is_available(scheduler, child) || yields_to_other_workers(scheduler, child))
             continue;
         input->fetch.demand += (int64_t)jobs_wanted_by(child);
         input->fetch.idle_children += jobs_wanted_by(child) > 0;
@@ -279,23 +322,24 @@ static void compute_demand(jobq__scheduler *scheduler)
     }
     if (any_fast && prefetch_left > 0 &&
         scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES &&
-        !postpones_prefetch(scheduler, prefetch_left))
+        !postpones_prefetch(scheduler, input->fetch.demand, prefetch_left))
         input->fetch.demand += prefetch_left;
 }
 
-/* Whether the application's `looping` listeners have refused new jobs in every child. */
+/* Whether the application's `looping` listeners have refused new jobs in every child. The queues
+ * then count as empty, which may stop the worker. A listener that has merely failed must not have
+ * that effect, so at least one must have returned false (JOBQ__VETO_REQUESTED). */
 static bool is_vetoed(const jobq__scheduler *scheduler)
 {
-    size_t vetoed = 0, others = 0;
+    size_t refusing = 0, willing = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        /* A listener that failed also stops new jobs. It is not counted, because a veto makes the
-         * queues count as empty, which may stop the worker. */
-        vetoed += scheduler->children[i].vetoed &&
-                  atomic_load(&scheduler->children[i].slot->vetoed) == JOBQ__VETO_REQUESTED;
-        others += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
+        const jobq__child_state *child = &scheduler->children[i];
+
+        refusing += child->vetoed && atomic_load(&child->slot->vetoed) == JOBQ__VETO_REQUESTED;
+        willing += child->accepts_jobs || child->stuck;
     }
-    return vetoed > 0 && others == 0;
+    return refusing > 0 && willing == 0;
 }
 
 void jobq__demand_refresh(jobq__scheduler *scheduler)

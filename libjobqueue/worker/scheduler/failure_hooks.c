@@ -4,12 +4,18 @@
  * The store write that marks a job dead also inserts its hook, into a separate hook queue. This
  * file decides when to poll those queues, retries hooks and logs their failures.
  *
- * It controls the scheduler's loop through two flags in scheduler->input.hooks. `poll` requests a
- * fetch from the hook queues. `pending` says that a hook of this worker may not have run yet, which
- * delays an exit on empty queues or at a job limit.
+ * It controls the scheduler's loop through three flags in scheduler->input.hooks:
  *
- * A job's `disposition` is what the retry policy decided, and its `status` is the store's reply to
- * writing that. A delayed retry becomes ready when the store's maintenance "promotes" it.
+ *     poll      fetch from the hook queues now
+ *     pending   a hook that this worker has inserted may not have run yet, so do not exit
+ *     expected  a job is about to become dead and get a hook, so do not exit
+ *
+ * A failed hook is retried after a delay, and becomes ready when the store's maintenance "promotes"
+ * it. The worker polls for it at retry_due_ms. If maintenance is late, the worker repeats the poll
+ * (poll_again_ms) until give_up_ms. retry_pending is true during this whole wait.
+ *
+ * An `inflight` is a job or hook that this worker has reserved. Its `disposition` is the retry
+ * policy's decision, and its `status` is the store's reply to the write of that decision.
  */
 #include "worker/scheduler/failure_hooks.h"
 
@@ -76,20 +82,22 @@ const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice
 
 /* ---- inserting hooks ------------------------------------------------------------------------- */
 
+/* A resolver is a callback of the application that finds handlers on demand. */
 static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
     return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
-/* A job that becomes dead normally gets a hook job. The exception is a job whose handler is in this
- * worker while the program does not run `failed` callbacks (runs_hooks is false). If this worker
- * has no handler for the job, the hook job is inserted regardless, because another worker may have
- * a handler with such a callback. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    return !inflight->delivery->is_hook_job && inflight->disposition.op == JOBQ_OP_DEAD &&
-           !inflight->disposition.omits_failure_hook &&
-           (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
+    if (inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD ||
+        inflight->disposition.omits_failure_hook)
+        return false;
+    if (scheduler->worker->runs_hooks)
+        return true;
+    /* This program runs no `failed` callbacks. But a job for which it has no handler may belong to
+     * another program, which does. */
+    return !has_handler(scheduler, inflight->delivery);
 }
 
 /* Whether the job's outcome was stored, or may have been because the reply was lost. */
@@ -116,18 +124,22 @@ void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflig
 
 /* ---- running hooks --------------------------------------------------------------------------- */
 
+/* A timeout of 0 is unlimited. */
+static int64_t longer_timeout(int64_t job_ms, int64_t worker_ms)
+{
+    return job_ms > 0 && (worker_ms == 0 || worker_ms > job_ms) ? worker_ms : job_ms;
+}
+
+/* Turns `policy`, which has the options of the dead job, into the retry policy of its hook. */
 void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy)
 {
-    /* The hook gets the longer of the job's and the worker's timeout, where 0 is unlimited. A short
-     * timeout that suits the job may not suffice for reporting its failure. */
-    const int64_t worker_ms = scheduler->settings->timeout_ms;
+    /* A short timeout that suits the job may not suffice for reporting its failure. */
+    const int64_t timeout_ms = longer_timeout(policy->timeout_ms, scheduler->settings->timeout_ms);
 
-    if (policy->timeout_ms > 0 && (worker_ms == 0 || worker_ms > policy->timeout_ms))
-        policy->timeout_ms = worker_ms;
     *policy = (jobq__policy){.tries = TRIES,
                              .tries_given = true,
                              .unresolved = policy->unresolved,
-                             .timeout_ms = policy->timeout_ms,
+                             .timeout_ms = timeout_ms,
                              .timeout_grace_ms = policy->timeout_grace_ms,
                              .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
                              .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
@@ -160,13 +172,16 @@ void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 {
     size_t bytes = 0;
 
-    for (jobq__inflight *hook = scheduler->jobs->prefetched.first; hook && scheduler->children;
-         hook = hook->next) {
-        bytes += hook->dead_job.n;
-        if (!hook->delivery->is_hook_job || !hook->record || hook->dead_job.p ||
-            bytes >= JOBQ__PREFETCH_BYTES)
-            continue;
-        if (load_dead_job(scheduler, hook, &bytes) < 0) {
+    if (!scheduler->children)
+        return;
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+         inflight = inflight->next) {
+        const bool needs_dead_job =
+            inflight->delivery->is_hook_job && inflight->record && !inflight->dead_job.p;
+
+        bytes += inflight->dead_job.n; /* loaded by an earlier call */
+        if (needs_dead_job && bytes < JOBQ__PREFETCH_BYTES &&
+            load_dead_job(scheduler, inflight, &bytes) < 0) {
             jobq__error_clear();
             return;
         }
@@ -187,8 +202,8 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
     scheduler->hooks->retry_pending = true;
 }
 
-/* Called when this process replaces one that crashed. Its timers are lost, so assume that a retry
- * is pending. */
+/* Called when this process replaces one that crashed. The crashed process may have been waiting for
+ * a hook or its retry, so this one polls now and again after the longest retry delay. */
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
     scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
@@ -208,18 +223,20 @@ static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool promotio
         scheduler->hooks->retry_pending = false;
 }
 
-/* After a fetch from the hook queues, decides whether and when to poll again. retry_due_ms is 0
- * once the timer of a pending retry has fired. */
+/* After a fetch from the hook queues, decides whether and when to poll again. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
     const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
+    /* consume_timer resets retry_due_ms when that time comes. */
+    const bool retry_is_due =
+        scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0;
 
     scheduler->hooks->polled_ms = scheduler->now_ms;
     scheduler->input.hooks.poll = fetched >= exchange->want; /* there may be more */
-    if (exchange->skipped_locked)
+    if (exchange->skipped_locked) /* the fetch may have missed a hook because of a lock */
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
-    else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
+    else if (retry_is_due)
         continue_or_end_retry_wait(scheduler, promotion_due);
 }
 
@@ -234,7 +251,8 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return jobq__hooks_is_needed(scheduler, inflight);
 }
 
-/* Whether a finished job whose outcome is stored only after its child exits will get a hook. */
+/* Some outcomes are stored only once the job's child process has exited (awaits_exit). Returns
+ * whether one of those jobs will get a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; scheduler->jobs->ran > 0 && i < scheduler->child_count; i++)
@@ -250,8 +268,10 @@ static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 static bool expects_hook(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
+    const bool has_job_limit = input->limits.once || input->limits.max_jobs;
+    const bool store_is_failing = input->outage.failures > 0;
 
-    if ((!input->limits.once && !input->limits.max_jobs) || input->outage.failures > 0)
+    if (!has_job_limit || store_is_failing)
         return false;
     for (jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)

@@ -5,7 +5,8 @@
  * fetches jobs). There are two kinds:
  *
  * - The progress of a running job. jobq__progress_poll copies it from the child's shared memory and
- *   marks it dirty. Dirty progress is stored at most once a second.
+ *   sets progress_dirty. Dirty progress is stored at most once a second. If the job ends first, the
+ *   flag progress_unsaved takes the place of progress_dirty.
  * - A write just before a job starts (write_ahead.h), which releases its unique key or reports the
  *   start to its rate limit.
  *
@@ -62,6 +63,26 @@ static jobq__inflight *find_running(const jobq__child_state *child, uint64_t num
     return inflight->phase == JOBQ__INFLIGHT_ASSIGNED ? inflight : NULL;
 }
 
+/* An application may complete a job in its own transaction, with a "done statement"
+ * (jobq_job_done_statement). Under REPEATABLE READ, that statement fails if a log was written to
+ * the job's row meanwhile. Such a job's log is therefore not stored while it runs. */
+static bool may_store_running_log(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    if (scheduler->progress->omits_running_logs)
+        return false;
+    return !jobq__jobs_has_done_statement(scheduler, inflight);
+}
+
+/* A job may ask for its done statement only after its log has been written. If such a job does not
+ * complete, the worker stops storing the logs of all running jobs, so that the retry can
+ * succeed. */
+static void omit_running_logs_after_conflict(jobq__scheduler *scheduler,
+                                             const jobq__inflight *ended)
+{
+    if (ended->progress_has_log && ended->has_done_statement && ended->outcome != JOBQ_OUTCOME_DONE)
+        scheduler->progress->omits_running_logs = true;
+}
+
 /* Copies the log of the child's i-th running job from shared memory. There is no lock, so the copy
  * is discarded if another job has taken over the log meanwhile. */
 static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
@@ -79,40 +100,44 @@ static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child,
     log = jobq__log_ring_read(jobq__slot_log(child->slot, i), text);
     if (!log.text.p || atomic_load(&run->log_delivery) != number)
         return;
-    /* finish_log explains why some logs must not be written while the job runs. */
     if (!jobq__slice_equal(log.text, inflight->log.text) &&
-        !scheduler->progress->omits_running_logs &&
-        !jobq__jobs_has_done_statement(scheduler, inflight))
+        may_store_running_log(scheduler, inflight))
         set_dirty(scheduler, inflight);
     jobq__inflight_set_log(inflight, log);
 }
 
-/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. After an error the
- * progress is unchanged. Returns whether there is any progress to store.
- *
- * If this attempt has not reported progress yet, that of the previous attempt is first read from
- * the store. Writing the log alone would erase it, and a later attempt may depend on it. */
-static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                jobq_slice log)
+/* Decodes the job's latest progress, if any, into *out, with memory from `batch`. If this attempt
+ * has reported none, the previous attempt's is read from the store. Returns false on an error. */
+static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__inflight *inflight,
+                                 jobq_batch *batch, jobq__stored_result *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
     const bool was_delivered_before = delivery->fence > 1;
     jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
-    jobq__stored_result progress = {0};
-    jobq_batch batch = {0};
-    bool ok = true;
 
     if (encoded.n == 0 && was_delivered_before) {
+        int rc;
+
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        ok = jobq__store_find(scheduler->store, jobq__slice(delivery->queue, delivery->queue_n),
-                              jobq__slice_text(delivery->id), &batch) >= 0 &&
-             batch.first;
-        if (ok)
-            encoded = batch.first->stored_result;
+        rc = jobq__store_find(scheduler->store, jobq__slice(delivery->queue, delivery->queue_n),
+                              jobq__slice_text(delivery->id), batch);
+        if (rc < 0 || !batch->first)
+            return false;
+        encoded = batch->first->stored_result;
     }
-    if (ok && encoded.n > 0)
-        ok = jobq__stored_result_read(encoded, &batch.arena, &progress);
-    if (ok) {
+    return encoded.n == 0 || jobq__stored_result_read(encoded, &batch->arena, out);
+}
+
+/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. The store keeps both
+ * in one value, so writing the log alone would erase the progress. After an error nothing changes.
+ * Returns whether there is any progress to store. */
+static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                jobq_slice log)
+{
+    jobq__stored_result progress = {0};
+    jobq_batch batch = {0};
+
+    if (load_latest_progress(scheduler, inflight, &batch, &progress)) {
         progress.log = log;
         jobq__stored_result_write(&inflight->progress, &progress);
         inflight->progress_has_log = log.p != NULL;
@@ -125,12 +150,7 @@ static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *infl
  * its log there. For any other job the log is removed, because it goes into the history. */
 static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    /* An application may complete the job in its own transaction (jobq_job_done_statement). Under
-     * REPEATABLE READ, that fails if a log was written to the job's row meanwhile. After one such
-     * failure the worker stops writing the logs of running jobs, so that the retry can succeed. */
-    scheduler->progress->omits_running_logs |= inflight->progress_has_log &&
-                                               inflight->has_done_statement &&
-                                               inflight->outcome != JOBQ_OUTCOME_DONE;
+    omit_running_logs_after_conflict(scheduler, inflight);
     if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
         inflight->progress_unsaved = set_log_in_progress(scheduler, inflight, inflight->log.text);
     else if (inflight->progress_has_log)
@@ -229,36 +249,51 @@ bool jobq__settlement_is_interim(const jobq_settlement *settlement)
            settlement->op == JOBQ_OP_STARTED;
 }
 
-/* Returns the JOBQ__WRITE_AHEAD_* flag of a write that precedes a job's start, or 0 for
- * progress. */
-static uint8_t start_write_of(const jobq_settlement *settlement)
+/* Handles the reply to a write that precedes the job's start. `flag` is its JOBQ__WRITE_AHEAD_*
+ * value. The job must not start if the write was rejected. */
+static void complete_start_write(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t flag,
+                                 int result)
 {
-    if (settlement->op == JOBQ_OP_FREE_KEY)
-        return JOBQ__WRITE_AHEAD_KEY;
-    return settlement->op == JOBQ_OP_STARTED ? JOBQ__WRITE_AHEAD_RATE : 0;
+    inflight->writes_wanted = 0;
+    if (result == 0) {
+        inflight->writes_done |= flag;
+    } else if (result == JOBQ_ELEASE) {
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+        jobq__jobs_lose_lease(scheduler, inflight);
+    } else {
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+    }
 }
 
-/* Handles the store's reply to an interim settlement. Progress that met a lock (JOBQ_EBUSY) stays
- * dirty. A job must not start if a write that precedes its start was rejected. */
+static void complete_progress_write(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                    int result)
+{
+    if (result == JOBQ_EBUSY)
+        return; /* the job's row was locked, so the progress stays dirty */
+    clear_dirty(scheduler, inflight);
+    if (result != JOBQ_ELEASE)
+        return;
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+    /* The job is no longer reserved. That is expected if its done statement has completed it. */
+    if (!jobq__jobs_has_done_statement(scheduler, inflight))
+        jobq__jobs_lose_lease(scheduler, inflight);
+}
+
+/* Handles the store's reply to an interim settlement. */
 void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
                              const jobq_settlement *settlement)
 {
-    const uint8_t start_write = start_write_of(settlement);
+    if (settlement->op == JOBQ_OP_FREE_KEY)
+        complete_start_write(scheduler, inflight, JOBQ__WRITE_AHEAD_KEY, settlement->result);
+    else if (settlement->op == JOBQ_OP_STARTED)
+        complete_start_write(scheduler, inflight, JOBQ__WRITE_AHEAD_RATE, settlement->result);
+    else
+        complete_progress_write(scheduler, inflight, settlement->result);
+}
 
-    if (start_write)
-        inflight->writes_wanted = 0;
-    else if (settlement->result != JOBQ_EBUSY)
-        clear_dirty(scheduler, inflight);
-    if (settlement->result == 0) {
-        inflight->writes_done |= start_write;
-    } else if (settlement->result == JOBQ_ELEASE) {
-        jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
-        /* The reply is the same if the application has completed the job in its own transaction. */
-        if (start_write || !jobq__jobs_has_done_statement(scheduler, inflight))
-            jobq__jobs_lose_lease(scheduler, inflight);
-    } else if (start_write) {
-        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
-    }
+static bool has_unsaved_progress(const jobq__inflight *inflight)
+{
+    return inflight->progress_unsaved && inflight->progress.n > 0;
 }
 
 /* Stores the last progress of the ended jobs that will be retried, because the next attempt may
@@ -277,10 +312,9 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
          inflight = inflight->next) {
         if (inflight->log.text.p)
             finish_log(scheduler, inflight);
-        if (!inflight->progress_unsaved || inflight->progress.n == 0 ||
-            !jobq__settlement_is_due(scheduler, inflight))
+        if (!has_unsaved_progress(inflight) || !jobq__settlement_is_due(scheduler, inflight))
             continue;
-        jobq__jobs_decide(scheduler, inflight);
+        jobq__jobs_decide(scheduler, inflight); /* the retry policy sets `disposition` */
         if (inflight->disposition.op == JOBQ_OP_RETRY)
             add_settlement(scheduler, exchange.settle_count++, inflight, JOBQ_OP_PROGRESS);
     }
@@ -321,6 +355,7 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return scheduler->settlements->items[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
 
+/* Tells the scheduler's loop when progress must next be written, where 0 means never. */
 void jobq__progress_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;

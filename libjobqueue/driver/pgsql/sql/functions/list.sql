@@ -10,12 +10,15 @@
 -- A sort key has three parts and always ascends. `rank` encodes the priority, and `seq` is the
 -- job's primary key:
 -- - ready: (rank, available_at, seq)
--- - blocked, that is, waiting for a limit: the same, with a negative rank for a job that goes first
+-- - blocked, that is, waiting for a limit: (place, available_at, seq), where `place` is the rank,
+--   or is negative if the job was put at the front of its group
 -- - delayed: (0, available_at, seq)
 -- - dead: (0, -died_at, -seq), which puts the newest first
 -- - all others: (0, 0, seq)
 --
--- A successor is a job that waits for another job, its predecessor, to release a unique key.
+-- Besides its row in `job`, an unfinished job has a row in one of the tables ready, rescued,
+-- delayed, blocked and reserved. A successor is a job that waits in `delayed` for another job, its
+-- predecessor, to release a unique key.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -29,11 +32,14 @@ BEGIN
         WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
 END $$;
 
--- Returns the jobs with the given sort keys. keys_only omits the payload and the error, history and
--- result. omits_large omits a body, and a done job's result, of more than LARGE_BYTES.
+-- Returns one row for each sort key (ranks[i], times[i], seqs[i]). The row ends with that key,
+-- which the caller sorts by and uses as the next cursor.
 --
--- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
--- reservation, so it is added here.
+-- keys_only omits the payload, error, history and result. omits_large omits a body, and a done
+-- job's result, of more than LARGE_BYTES.
+--
+-- In the query, k is the sort key, j the job, d its details and r its reservation, if any. w is the
+-- reserving worker, and is NULL once that worker's lease has expired.
 CREATE OR REPLACE FUNCTION @.job_info(
     seqs bigint[], ranks int[], times bigint[], keys_only boolean, omits_large boolean,
     now_ms bigint
@@ -51,13 +57,17 @@ CREATE OR REPLACE FUNCTION @.job_info(
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
+        -- state: a job without a live worker is ready, delayed, blocked, done or dead.
         CASE WHEN w.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
+        -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
+        -- current reservation, so it is added here.
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
+        -- reserved_by, reserved_until, cancel
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END,
         CASE WHEN NOT (keys_only OR omits_large AND length(j.body) > {LARGE_BYTES}) THEN j.body END,
@@ -65,15 +75,18 @@ BEGIN
         CASE WHEN NOT (omits_large AND j.state = {DONE} AND length(d.result) > {LARGE_BYTES})
             THEN d.result END,
         j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
+        -- unique_role: NULL if the job has already released its key.
         CASE WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR} END,
+        -- goes_first is true for a blocked job with a negative place.
         k.rank < 0, j.has_attachments, j.awaited, j.seq,
+        -- omitted_bytes
         CASE WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body) END,
         k.rank, k.time, k.seq
     FROM unnest(seqs, ranks, times) k(seq, rank, time)
     -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
-    -- stays one index lookup per row.
+    -- stays one index lookup per row. abs() undoes the negation in the sort key of a dead job.
     CROSS JOIN LATERAL (SELECT * FROM @.job x WHERE x.seq = abs(k.seq) OFFSET 0) j
     LEFT JOIN LATERAL (
         SELECT * FROM @.job_detail x WHERE x.seq = j.seq AND NOT keys_only OFFSET 0) d ON true
@@ -108,6 +121,9 @@ END $$;
 -- Returns the first max_jobs sort keys after the cursor (after_rank, after_time, after_seq).
 -- wanted_state is a state, or LIST_RETRYING for the jobs that wait for another try. reason_filter
 -- and min_age apply only to dead jobs, for which queue_name may also be NULL.
+--
+-- Several queries have `(queue, ...) > (queue_name, ...) AND queue <= queue_name`. That implies
+-- `queue = queue_name`, but makes the planner use an index that starts with the queue.
 CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
@@ -115,7 +131,9 @@ CREATE OR REPLACE FUNCTION @.list_jobs(
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    -- Move the cursor past dead jobs younger than min_age.
+    -- Dead jobs are listed newest first, and -after_time is the time of death at the cursor. To
+    -- skip the jobs younger than min_age, move the cursor to just before those that died at now_ms
+    -- - min_age.
     IF wanted_state = {DEAD} AND min_age > 0 AND -after_time > now_ms - min_age THEN
         after_time := -(now_ms - min_age + 1);
         after_seq := 0;
@@ -146,7 +164,8 @@ BEGIN
         -- The due jobs of all later ranks, which have to be sorted.
         SELECT e.rank, e.due, e.seq FROM @.delayed e
             WHERE e.queue = queue_name AND e.due <= now_ms
-                -- Unlike NOT, this test cannot make the planner choose the primary key.
+                -- With `NOT e.is_successor`, the planner might scan the primary key, which covers
+                -- all queues. The last test skips the scan if the cursor is at the last rank.
                 AND e.is_successor IS NOT TRUE AND e.rank > after_rank AND after_rank < {RANKS} - 1
         UNION ALL
         SELECT j.rank, j.available_at, j.seq FROM @.queue_reservations(queue_name) r,
@@ -156,16 +175,15 @@ BEGIN
         ORDER BY 1, 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
         -- Merge the successors, which stay delayed when they are due, with the jobs that are not
-        -- due yet. `|| ''` keeps the planner from looking for the former in the index
-        -- delayed_queue.
+        -- due yet. The primary key leads straight to the successors, so `|| ''` keeps the planner
+        -- from using the index on the queue instead.
         RETURN QUERY (SELECT 0, e.due, e.seq FROM @.delayed e
             WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
                 AND e.queue || '' = queue_name
             ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
         (SELECT 0, e.due, e.seq FROM @.delayed e
-            -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
-            -- they match only an index that starts with the queue.
+            -- Start at the cursor or just after now_ms, whichever is later.
             WHERE e.queue <= queue_name AND (e.queue, e.due, e.seq) > (queue_name,
                 greatest(after_time, now_ms + 1),
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
@@ -186,8 +204,8 @@ BEGIN
     ELSIF queue_name IS NULL THEN
         -- The dead jobs of all queues.
         RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
-            -- Unlike `reason = code`, these conditions leave the reason in the sort order, which
-            -- only the index job_dead has.
+            -- The two conditions on the reason amount to `reason = code`. With that spelling, the
+            -- planner would drop the reason from ORDER BY, and might not use the index job_dead.
             SELECT j.died_at, j.seq FROM @.job j
             WHERE j.state = {DEAD} AND j.died_at IS NOT NULL AND j.reason >= code
                 AND (j.reason, j.died_at, j.seq) < (code, -after_time, -after_seq)
@@ -207,16 +225,19 @@ END $$;
 -- Returns the sort keys of one page of blocked jobs, ordered by group first. The page starts after
 -- the job with the given group and sort key.
 --
--- only_group is NULL for all groups. Otherwise the caller starts the cursor at that group, and the
--- page ends with it. The group includes the names that limits derive from it by appending the byte
--- LANE_SEPARATOR and a suffix.
+-- A group is a name, such as a customer's, under which jobs share a limit. only_group is NULL for
+-- all groups. Otherwise the caller starts the cursor at that group, and the page ends with it.
+--
+-- If a limit applies to only some jobs of the group "acme", their group_name is "acme", the byte
+-- LANE_SEPARATOR and a suffix. A listing of "acme" includes them.
 CREATE OR REPLACE FUNCTION @.list_blocked(
     queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
     after_group bytea, only_group bytea
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
-    -- A name that sorts after only_group with any suffix, or else after every group.
+    -- The exclusive upper bound: only_group followed by the byte after LANE_SEPARATOR. For all
+    -- groups, it is a run of 0xff bytes that is longer than any name.
     end_group bytea := coalesce(only_group || set_byte(' ', 0, {LANE_SEPARATOR} + 1),
         decode(repeat('ff', {LANE_MAX} + 1), 'hex'));
 BEGIN
