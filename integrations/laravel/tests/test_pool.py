@@ -391,7 +391,7 @@ def test_a_feature_test_can_advance_the_clock_of_a_memory_store(pool):
         insert('of the test');
         dispatch(job('a', fn () => insert('of the job')))->delay(3600);
         dispatch(job('b', fn () => [DB::beginTransaction(), insert('left open')]))->delay(3600);
-        JobQueue\\Internal\\QueueInternals::advanceTime(Queue::connection()->native(), 7200);
+        JobQueue\Internal\QueueInternals::advanceTime(Queue::connection()->native(), 7200);
         Artisan::call('queue:work', ['--once' => true]);
         rescue(fn () => Queue::pop()->fire());
         record(DB::table('entries')->pluck('value'));

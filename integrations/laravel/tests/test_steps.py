@@ -232,7 +232,7 @@ def test_application_tests_advance_time_and_send_signals(make_app):
             Queue::signal($job->jobId(), 'approved', true);
             $work();
             record('an hour later');
-            JobQueue\\Internal\\QueueInternals::advanceTime({STORE}, 3600);
+            JobQueue\Internal\QueueInternals::advanceTime({STORE}, 3600);
             $work();
             """
         )
