@@ -47,7 +47,7 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
     return params->id.p && params->failure_hook ? 0 : jobq__error_nomem();
 }
 
-int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n)
+int jobq__cancel_execute(jobq__store *store, jobq_cancel_params *jobs, size_t n)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
     const jobq__history_entry entry = {.started_at_ms = now_ms,
@@ -109,7 +109,7 @@ static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_ca
     if (undo == JOBQ__UNDO_REQUESTED || undo == JOBQ__UNDO_IN_PROGRESS)
         return JOBQ_CANCEL_PENDING;
 
-    rc = jobq__cancel_prepared(store, params, 1);
+    rc = jobq__cancel_execute(store, params, 1);
     if (rc < 0)
         return rc;
     if (params->result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */

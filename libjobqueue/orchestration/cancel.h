@@ -1,39 +1,54 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs, for callers that have a store but no queue handle.
+ * Cancels jobs. A waiting job becomes dead with the reason "cancelled", and a running job is asked
+ * to stop. This is the common code of jobq_queue_cancel, of bulk actions, and of stopping a flow (a
+ * chain, batch or graph).
+ *
+ * `keep_dead_ms` is the configured retention of dead jobs.
  */
 #ifndef JOBQ_ORCHESTRATION_CANCEL_H
 #define JOBQ_ORCHESTRATION_CANCEL_H
 
 #include "driver/driver.h"
 
-/* The job as it was just before it was cancelled. */
+/* What the caller needs in order to follow up on a cancellation, for example to cancel the job's
+ * children. It describes the job as it was just before. */
 typedef struct {
-    char queue[129];
-    bool was_delivered; /* a worker has fetched it at least once */
+    char queue[129];    /* the name of its queue, NUL-terminated */
+    bool was_delivered; /* a worker has fetched it at least once, so it may have children */
     bool is_journaled;  /* the store logs its end, so that its flow can react */
 } jobq__cancelled_job;
+
 jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record);
 
-/* Makes a waiting job dead, or asks a running job to stop. `hard` is as in jobq_queue_cancel. If
- * queue.p is NULL, all queues are searched. `keep_dead_ms` is how long the connection keeps dead
- * jobs. Returns JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if the job has not ended yet, or an error code.
- * JOBQ_ENOTFOUND may leave the last error unset. */
+/* ---- one job --------------------------------------------------------------------------------- */
+
+/* Cancels the job `id`. If queue.p is NULL, all queues are searched. With `hard`, a running handler
+ * is interrupted. Returns:
+ * - JOBQ_CANCELLED if the job is now dead;
+ * - JOBQ_CANCEL_PENDING if a worker must first stop it or undo its work;
+ * - an error code. For JOBQ_ENOTFOUND, jobq_error_last() may not have been set. */
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out);
-/* The same for a member of a stopped flow (a chain, batch or graph). With `may_delete`, a waiting
- * member that was never attempted is deleted. If another transaction has locked the member, the
- * call returns JOBQ_EBUSY at once, possibly without setting the last error. */
+/* The same for a job of a stopped flow, with two differences:
+ * - With `may_delete`, a waiting job that was never attempted is deleted instead of becoming dead.
+ * - If another transaction has locked the job, this returns JOBQ_EBUSY instead of waiting. Then
+ *   too, jobq_error_last() may not have been set. */
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                         bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out);
 
-/* Sets the id, reason, retention and failure hook (the job that runs the `failed` callback) in
- * `params`, with memory from the arena. If a push replaces the job before it is cancelled, they are
- * still those of the old job. Returns 0 or JOBQ_ENOMEM. */
+/* ---- many jobs at once ----------------------------------------------------------------------- */
+
+/* First step, for each job: fills `params` from a job that the caller has read, without calling the
+ * store. It sets the id, the reason, the retention, and the internal job that will run the `failed`
+ * callback, with memory from the arena. Returns 0 or JOBQ_ENOMEM.
+ *
+ * The job is not locked. If a push with the same unique key replaces it before the second step, it
+ * is cancelled with these older values. */
 int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__arena *arena,
                          jobq_cancel_params *params);
-/* Cancels `n` jobs whose parameters jobq__cancel_prepare has filled, and adds an entry to their
- * history. Returns 0 or a store error. The outcome for each job is in its `result`. */
-int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n);
+/* Second step: cancels the `n` jobs in the store, and adds an entry to their history. Returns 0 or
+ * a store error. The outcome for each job is in its `result`. */
+int jobq__cancel_execute(jobq__store *store, jobq_cancel_params *jobs, size_t n);
 
 #endif

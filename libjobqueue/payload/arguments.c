@@ -446,7 +446,7 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 
 /* Whether the argument map may be too incomplete to test the selector: the argument is a list that
  * was cut, or it is missing and the map is full. */
-bool jobq__arguments_may_lack(jobq_slice map, const char *selector)
+bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
 {
     entry_iterator entries = {0};
 

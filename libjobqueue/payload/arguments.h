@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a job's named arguments from its payload (see "Arguments" in doc/reference/payload.md).
+ * Extracts a job's arguments from its payload, so that jobs can be shown, filtered and limited by
+ * them. The arguments are the top-level scalars and lists of scalars:
  *
- * The arguments are the payload's top-level scalars and lists of scalars, except for secrets and
- * the entries that the header lists as sensitive. A framework's adapter instead supplies them under
- * the key "$arguments", which must come first. The rest of such a payload is its envelope.
+ *     {"order": 42, "address": {...}}      has the argument order=42
+ *     {"$arguments": {"order": 42}, ...}   the same
+ *
+ * A framework's adapter uses the second form, because the library cannot read the framework's own
+ * serialized job (the "envelope"), which follows. Encrypted values ("secrets") and the entries that
+ * the push option `sensitive` lists are never arguments. See doc/reference/payload.md.
  *
  * `body` is the encoded payload, and `header` has the push options that are stored beside it. A
- * damaged body is read up to the first error. If the body is empty because it was too large to
- * fetch, the header's copy of the arguments is read instead.
+ * damaged body is read up to the first error. Listings do not fetch a large body, so its header has
+ * a copy of the arguments, which is read if `body` is empty.
  */
 #ifndef JOBQ_PAYLOAD_ARGUMENTS_H
 #define JOBQ_PAYLOAD_ARGUMENTS_H
@@ -20,21 +24,26 @@ enum {
     JOBQ__ARGUMENTS_MAX = 32        /* the most arguments, or elements of a list, to show */
 };
 
-/* Checks a selector of the form "NAME=VALUE". Returns 0 or JOBQ_EINVAL. */
+/* ---- selecting jobs by an argument ----------------------------------------------------------- */
+
+/* Checks that a selector has the form "NAME=VALUE", such as "order=42". Returns 0 or
+ * JOBQ_EINVAL. */
 int jobq__check_argument_selector(const char *selector);
-/* Sets *matches_out to whether the argument NAME is VALUE, or is a list that contains it.
- * JOBQ__ARGUMENTS_MAX does not apply here. Returns 0 or JOBQ_ENOMEM. */
+/* Sets *matches_out to whether the argument NAME is VALUE, or is a list that contains it. It also
+ * searches beyond the first JOBQ__ARGUMENTS_MAX. Returns 0 or JOBQ_ENOMEM. */
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
                           bool *matches_out);
 
-/* Whether jobq__arguments_encode may have cut from `map` the value that `selector` looks for. If
- * so, the caller must test the full payload. If not, testing the map gives the same result. */
-bool jobq__arguments_may_lack(jobq_slice map, const char *selector);
+/* ---- a short copy of the arguments, for listings --------------------------------------------- */
 
 /* Appends the arguments as a MessagePack map, which the other functions accept as a body. A string
  * or list that is cut ends in "…". Returns false if some were left out because there are too
  * many. */
 bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out);
+/* Whether such a map is too incomplete to test `selector`, so that the caller needs the full
+ * payload. For example, "ids=99" cannot be ruled out if the list `ids` was cut after 32
+ * elements. */
+bool jobq__arguments_need_payload(jobq_slice map, const char *selector);
 
 /* Calls `visit` for each argument in a map from jobq__arguments_encode, until it returns something
  * other than 0, and returns that. `value` is the text of a string or an integer. For other types,
@@ -42,26 +51,29 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__b
 typedef int (*jobq__argument_visitor)(void *context, jobq_slice name, jobq_slice value);
 int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context);
 
-/* Whether the payload consists of "$arguments" and a framework's envelope. */
-bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
+/* ---- hiding sensitive values ----------------------------------------------------------------- */
+
 /* Appends the payload as MessagePack, with the string "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out);
-/* Calls `visit` for each string in the sensitive values, except for map keys, until it returns
- * false. An envelope is skipped, because only its adapter can find the values in it. */
+/* Finds the strings that must be masked if, for example, an error message quotes them. Calls
+ * `visit` for each string in the sensitive values, except for map keys, until it returns false. An
+ * envelope is skipped, because only its adapter can find the values in it. */
 typedef bool (*jobq__string_visitor)(void *context, jobq_slice string);
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context);
 
+/* ---- splitting a payload, so that an operator can edit it ------------------------------------ */
+
 /* A top-level entry of a payload. The slices are MessagePack. */
 typedef struct {
-    const char *name;
+    const char *name;      /* the key as text, or "0", "1" and so on in a list */
     jobq_slice key, value; /* the key is empty unless the payload is a map */
     jobq_slice new_value;  /* its pointer is NULL until payload/edit.c sets a replacement */
     bool is_hidden;        /* it is sensitive, or contains a secret */
 } jobq__entry;
 
 typedef struct {
-    jobq_slice start; /* the bytes before the first entry */
+    jobq_slice start; /* the bytes before the first entry, which open the map or list */
     jobq__entry *items;
     size_t count;
 } jobq__entries;
@@ -69,6 +81,11 @@ typedef struct {
 /* Copies all top-level entries into the arena. Returns 0 or JOBQ_ENOMEM. */
 int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
                         jobq__entries *out);
+
+/* ---- recognizing special forms --------------------------------------------------------------- */
+
+/* Whether the payload consists of "$arguments" and a framework's envelope. */
+bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
 /* Whether a map key begins with "$py:". Python uses such keys to preserve the type of an argument
  * that has no type annotation, as in {"$py:uuid": "..."}. */
 bool jobq__is_python_tag(const jobq_token *key);

@@ -122,7 +122,7 @@ local function check_blocked_member(member)
     if not record then
         return member_check(JOBQ_BLOCKED)(id)
     end
-    if not is_member_of(member, id, record) then
+    if not is_member_current(member, id, record) then
         local other_state_bit = record.state ~= JOBQ_BLOCKED and 2 ^ record.state or 0
         report(id, 2 ^ JOBQ_BLOCKED + other_state_bit)
     end

@@ -35,8 +35,11 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
  * A step is a named part of a handler whose outcome is stored. Every run calls the handler from the top, and a step
  * that has finished returns its stored outcome. A step that has to wait suspends the message, which frees the worker.
  *
- * A signal is a named value that other code sends to a message. A child is a message whose result a handler waits for.
- * An undo is a function that reverses a step if the handler gives up or the message is cancelled.
+ *     $steps->step('charge', fn() => $shop->charge($id), undo: fn() => $shop->refund($id));
+ *     $address = $steps->waitFor('address');          // until other code sends this "signal" with signal()
+ *     $steps->call('ship', new Ship($id, $address));  // sends a "child" message, and waits for its result
+ *
+ * The "undo" reverses its step if the handler later gives up or the message is cancelled.
  *
  * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come
  * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
@@ -82,6 +85,8 @@ final class Steps
         return $this->jobStamp()->job ?? throw new LogicException('The message is not reserved.');
     }
 
+    // ---- steps and undos --------------------------------------------------------------------------------------------
+
     /**
      * Runs the function until it has succeeded once, and returns a copy of its result in this and every later run.
      *
@@ -108,6 +113,8 @@ final class Steps
             /** @var T */
             return $this->inPlaceSteps()->step($name, $call, $undo ? self::withOptionalStepArgument($undo) : null);
         }
+
+        // pack() serializes the objects in a result so that it can be stored, and unpack() restores them.
         $serializer = $this->jobStamp()->transport->stepValues();
         $callAndPack = static fn(Step $step) => $serializer->pack($call($step));
         $unpack = static fn(mixed $result) => $serializer->unpack($name, $result);
@@ -156,14 +163,17 @@ final class Steps
      */
     public function fail(string|\Throwable $reason): never
     {
-        $run = $this->runsInPlace() ? $this->inPlaceSteps() : $this->jobStamp();
+        // The exception is remembered, so that it can be thrown again if the handler catches it and goes on.
+        $runState = $this->runsInPlace() ? $this->inPlaceSteps() : $this->jobStamp();
 
-        $run->failedWith ??= is_string($reason)
+        $runState->failedWith ??= is_string($reason)
             ? new UnrecoverableMessageHandlingException($reason)
             : new UnrecoverableMessageHandlingException($reason->getMessage(), (int) $reason->getCode(), $reason);
 
-        throw $run->failedWith;
+        throw $runState->failedWith;
     }
+
+    // ---- waiting ----------------------------------------------------------------------------------------------------
 
     /** Suspends the message until $seconds after it first reached this step. */
     public function sleep(string $name, int|float $seconds): void
@@ -193,6 +203,8 @@ final class Steps
     {
         return $this->runsInPlace() ? throw self::timedOut(...$names) : $this->job()->waitForAny($names, $timeout);
     }
+
+    // ---- child messages ---------------------------------------------------------------------------------------------
 
     /**
      * Sends a child message once, suspends this message until the child has ended, and returns the result of the
@@ -252,6 +264,8 @@ final class Steps
         }
     }
 
+    // ---- sending signals --------------------------------------------------------------------------------------------
+
     /**
      * Sends a signal to a message, before or while its handler waits for it. It follows the same rules for
      * Doctrine's transactions as sending a message.
@@ -278,10 +292,12 @@ final class Steps
 
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
 
-        // The id does not tell which store has the message. Those that need not wait for a commit are tried first.
+        // The id does not tell which store (database) has the message, so each is tried. Some transports hold back what
+        // they send until Doctrine commits. Those come last, because their answer may not be known yet.
         [$immediate, $deferred] = self::partitionStores($transports);
         $outcome = self::sendUntilAccepted($immediate, $send);
-        // A store that lacks the message throws NotFound, or returns false if the signal has a key.
+        // $outcome is true if the signal was accepted. Without a key, false means that the message has ended, and an
+        // exception that it was not found. With a key, false can mean either, so the search must go on.
         $mayBeElsewhere = $key === null ? $outcome instanceof \Exception : $outcome !== true;
         if ($deferred && $mayBeElsewhere) {
             return $this->sendAfterCommit($deferred, $send);
@@ -354,6 +370,8 @@ final class Steps
         return $notFound ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
     }
 
+    // ---- wrappers for the application's functions -------------------------------------------------------------------
+
     /** Returns a closure that passes its Step on if $function has a required parameter. */
     private static function withOptionalStepArgument(callable $function): \Closure
     {
@@ -393,6 +411,8 @@ final class Steps
             }
         };
     }
+
+    // ---- the current message ----------------------------------------------------------------------------------------
 
     /**
      * Returns the object that runs the current message's steps in place, or throws again what fail() has thrown. A
@@ -441,6 +461,8 @@ final class Steps
                 '" timed out at once, because the message is handled without a jobqueue worker.',
         );
     }
+
+    // ---- helpers for child messages ---------------------------------------------------------------------------------
 
     /**
      * Implements callAll() without a worker, by handling the children one after another in this process.

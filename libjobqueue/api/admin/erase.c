@@ -23,7 +23,7 @@
  * - `kept`: the jobs that must stay, and are reported to the user. Examples are a Laravel chain
  *   that also has other people's jobs, and a job that may still have to refund a charge.
  *
- * jobq__erasure_has_job is true for a job that is in one of the first three sets and not in
+ * jobq__erasure_erases_job is true for a job that is in one of the first three sets and not in
  * `kept`.
  */
 #include "api/admin/erase.h"
@@ -109,7 +109,7 @@ static int is_selected(jobq__erasure *erasure, const jobq_info *job)
 
     /* A done job may have matched only by its history entry or by its result in a flow. The filter
      * would miss that here, so rely on part 1. */
-    if (record->state == JOBQ_DONE && jobq__erasure_has_job(erasure, record->id))
+    if (record->state == JOBQ_DONE && jobq__erasure_erases_job(erasure, record->id))
         return 1;
     if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
         return 1;
@@ -183,7 +183,7 @@ static int is_hook_selected(jobq__erasure *erasure, const jobq_record *hook, job
                                 .header = hook->header,
                                 .body = hook->body};
 
-    if (jobq__erasure_has_job(erasure, job_id))
+    if (jobq__erasure_erases_job(erasure, job_id))
         return 1;
     /* The hook of a job that was deleted earlier can still match by its tags or its error message.
      * It cannot match by an argument, because its payload is not that of the job. */

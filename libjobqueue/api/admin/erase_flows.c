@@ -397,8 +397,8 @@ static int discard_flows(jobq__erasure *erasure)
     int result = 0;
 
     for (examined_flow *flow = erasure->flows; flow; flow = flow->next)
-        flow->must_discard |=
-            has_parent_job(&flow->summary) && jobq__erasure_has_job(erasure, flow->summary.parent);
+        flow->must_discard |= has_parent_job(&flow->summary) &&
+                              jobq__erasure_erases_job(erasure, flow->summary.parent);
     for (examined_flow *flow = erasure->flows; flow && result >= 0; flow = flow->next) {
         if (flow->must_discard && !flow->is_discarded) {
             const int rc = discard_flow(erasure, flow);
@@ -509,7 +509,7 @@ static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_s
         const int64_t index = jobq__decode_int(&in);
 
         jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
-        if (jobq__erasure_has_job(erasure, jobq__slice_text(id)))
+        if (jobq__erasure_erases_job(erasure, jobq__slice_text(id)))
             return true;
     }
     return false;

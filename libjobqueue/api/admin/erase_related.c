@@ -392,7 +392,7 @@ int jobq__erasure_examine_all(jobq__erasure *erasure)
 
     /* Do all lookups before adding ids, because a lookup after an addition sorts the set again. */
     for (related_job *job = list.first; job; job = job->next)
-        job->is_erased = jobq__erasure_has_job(erasure, job->id);
+        job->is_erased = jobq__erasure_erases_job(erasure, job->id);
     rc = examine_chords(erasure, list.first);
     return rc < 0 ? rc : find_undecided(erasure, list.first);
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queries and frees the state of an erasure, which deletes one person's jobs with the data derived
- * from them (erase.c). The state consists mostly of sets of job ids, which erasure.h describes.
+ * Queries and frees the state of an erasure. An erasure deletes one person's jobs, for example
+ * those with the tag user:42 after a GDPR request. erase.c searches the store and sorts the ids
+ * that it finds into sets (erasure.h). The functions here use those sets to say what happens to a
+ * job.
  */
 #include "api/admin/erasure.h"
 
+/* Whether the job must stay, for example because its payload also contains other people's jobs. */
 bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id)
 {
     for (int reason = 0; reason < JOBQ__KEPT_REASONS; reason++)
@@ -13,17 +16,19 @@ bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id)
     return false;
 }
 
-/* Whether the job is to be erased: it matches, a flow's copy of it matches, or it derives from a
- * matching job, and there is no reason to keep it. */
-bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id)
+/* Whether the job is to be erased. Unless it must stay, that is so if it is in one of these sets:
+ * - matched: it matches the operator's filter.
+ * - in_flows: its chain, batch or graph has stored a payload or result for it that matches.
+ * - derived: it is a child job or callback of such a job. */
+bool jobq__erasure_erases_job(jobq__erasure *erasure, jobq_slice id)
 {
     return (jobq__id_set_has(&erasure->matched, id) || jobq__id_set_has(&erasure->in_flows, id) ||
             jobq__id_set_has(&erasure->derived, id)) &&
            !jobq__erasure_keeps_job(erasure, id);
 }
 
-/* An erasure makes up to two passes ("rounds") over the store. This frees the data of one pass. The
- * sets that jobq__erasure_free frees in addition grow over both. */
+/* Frees the data of one pass ("round") over the store. If workers are running, an erasure makes a
+ * second pass to remove what they have stored during the first. */
 void jobq__erasure_reset_round(jobq__erasure *erasure)
 {
     for (int reason = 0; reason < JOBQ__KEPT_REASONS; reason++)
@@ -41,6 +46,7 @@ void jobq__erasure_reset_round(jobq__erasure *erasure)
     erasure->with_undos = NULL;
 }
 
+/* Also frees the sets that are carried over from one pass to the next. */
 void jobq__erasure_free(jobq__erasure *erasure)
 {
     jobq__erasure_reset_round(erasure);

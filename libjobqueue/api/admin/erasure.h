@@ -56,7 +56,7 @@ typedef struct {
 /* Whether the job must stay, for any of the reasons. */
 bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id);
 /* Whether the job is to be erased: it is in `matched`, `derived` or `in_flows`, and is not kept. */
-bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id);
+bool jobq__erasure_erases_job(jobq__erasure *erasure, jobq_slice id);
 /* Frees the data of the latest round. */
 void jobq__erasure_reset_round(jobq__erasure *erasure);
 void jobq__erasure_free(jobq__erasure *erasure);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists, finds and filters the history of done jobs. It consists of "summaries", the short records
- * that remain when completed jobs are deleted (core/history.h).
+ * Reads the history of done jobs. A job is normally deleted when it completes. So that users can
+ * still list it, the worker stores a short "summary" of it (core/history.h). A decoded summary has
+ * the type jobq__ended_attempt.
  */
 #ifndef JOBQ_API_ADMIN_HISTORY_H
 #define JOBQ_API_ADMIN_HISTORY_H
@@ -9,20 +10,27 @@
 #include "api/admin/filter.h"
 #include "core/history.h"
 
-/* Tests a summary against a filter. Returns 1 if it matches, 0 if not, or JOBQ_ENOMEM. */
+/* ---- listing --------------------------------------------------------------------------------- */
+
+/* Tests a summary against `selection`, the user's parsed filter. Returns 1 if it matches, 0 if not,
+ * or JOBQ_ENOMEM. */
 int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job);
 
-/* Loads a page of summaries as a list of done jobs, newest first. `name` is a queue, or NULL for
- * all. `after` is a cursor, or "" for the first page. With `is_short`, the page has about a hundred
- * jobs instead of a thousand. Returns 0 or an error code. */
+/* Loads a page of summaries as a list of done jobs, newest first. `queue` is the client's handle,
+ * and `name` is the name of the queue to list, or NULL for all. `after` is a cursor, or "" for the
+ * first page. With `is_short`, the page has about a hundred jobs instead of a thousand. Returns 0
+ * or an error code. */
 int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
                        jobq_list **list_out);
 
-/* The summaries of one queue, by id. */
+/* ---- lookup by job id ------------------------------------------------------------------------ */
+
+/* An in-memory copy of one queue's summaries. With the option keep_done, a job can be in the store
+ * both in full and as a summary. scan.c looks it up here to avoid listing it twice. */
 typedef struct {
-    jobq_slice queue; /* its pointer is NULL until they are loaded */
-    jobq__buf items;
-    jobq__arena arena;
+    jobq_slice queue;  /* the queue's name; its pointer is NULL before the first load */
+    jobq__buf items;   /* an array of ids with their encoded summaries, sorted by id */
+    jobq__arena arena; /* owns the name and the summaries */
 } jobq__history_index; /* zero-initialise */
 
 /* Replaces the contents with the history of the queue `name`. Returns 0 or an error code. */

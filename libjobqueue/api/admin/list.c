@@ -363,7 +363,7 @@ int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list
 
 /* Reads one page of jobs for display. Unlike jobq__list_read, it includes deferred pushes (see
  * read_job), and determines what each blocked job waits for. */
-int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
+int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list *list = NULL;
     int rc = 0;
@@ -433,7 +433,7 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
             "state", "state must be ready, delayed, blocked, reserved, done or dead, got %d",
             (int)state);
     rc = jobq__check_queue(name, n);
-    return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
+    return rc < 0 ? rc : jobq__list_for_display(queue, &listing, list_out);
 }
 
 size_t jobq_list_count(const jobq_list *list)

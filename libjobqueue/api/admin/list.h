@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and lists jobs, for other parts of the library. `queue` is the client's handle, and a slice
- * is "absent" if its pointer is NULL. Functions that return an int return 0 or an error code,
- * unless stated otherwise.
+ * Finds and lists jobs, for other parts of the library.
+ *
+ * A jobq_record is a job as the driver has read it, and a jobq_batch holds several. A jobq_info is
+ * the decoded form that applications get, and a jobq_list is a page of those.
+ *
+ * `queue` is the client's handle, and a slice is "absent" if its pointer is NULL. Functions that
+ * return an int return 0 or an error code, unless stated otherwise.
  */
 #ifndef JOBQ_API_ADMIN_LIST_H
 #define JOBQ_API_ADMIN_LIST_H
@@ -12,40 +16,48 @@
 #include "core/job/info.h"
 #include "core/queue.h"
 
-/* Loads the dead job that a failure hook (the internal job that runs its `failed` callback) refers
- * to. If the job has since been retried or deleted, the details of the failure come from the hook's
- * body. */
-int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
-
-/* Copies a job into one block in the arena, for another process of the same worker. Returns an
- * absent slice if out of memory. */
-jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena);
-/* The reverse of jobq__info_pack. Returns NULL if out of memory. */
-jobq_info *jobq__info_unpack(jobq_slice packed);
+/* ---- one job --------------------------------------------------------------------------------- */
 
 /* Like jobq_queue_find, but searches only the queue `queue_name` unless that is absent. */
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
-
-/* Reads a listed job again. `omits_large` leaves out a payload or result above JOBQ_LARGE_BYTES.
- * *info_out becomes NULL if the job is gone or now has another state. */
+/* Reads a job again, because a listing returned only part of it. `omits_large` leaves out a payload
+ * or result above JOBQ_LARGE_BYTES. *info_out becomes NULL if the job is gone or now has another
+ * state. */
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out);
+/* When a job fails for good, an internal job, the `hook`, runs its `failed` callback. This loads
+ * the failed job for that callback. If it has since been retried or deleted, the details of the
+ * failure come from the hook's payload. */
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
+/* Copies a job into one block in the arena, so that a worker can send it to the child process that
+ * runs the `failed` callback. Returns an absent slice if out of memory. */
+jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena);
+/* The reverse of jobq__info_pack. Returns NULL if out of memory. */
+jobq_info *jobq__info_unpack(jobq_slice packed);
+
+/* ---- one page -------------------------------------------------------------------------------- */
+
+/* Reads one page of jobs from the store. The caller owns *list_out. */
+int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
+/* Like jobq__list_read, for a page of 1 to 1000 jobs that a user will see. It does two more things:
+ * - A push in an application's own transaction may be stored only as a request for a worker. This
+ *   carries out such requests first, so that the job is listed right after the commit.
+ * - For each blocked job, it finds out which limit or pause the job waits for. */
+int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Makes a list of the records in `batch`, whose memory it takes over even if it fails. `next` is
  * the cursor of the next page, or absent. */
 int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out);
-/* Loads one page of 1 to 1000 jobs for display. It includes the pushes that applications have
- * committed in their own transactions but that are not stored as jobs yet, and finds out what each
- * blocked job waits for. The caller owns *list_out. */
-int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
-/* Reads one page just as the store has it, without those two additions. */
-int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
+
+/* ---- all pages ------------------------------------------------------------------------------- */
+
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that
  * value, 0 after the last page, or the store's error. */
 int jobq__list_each_page(jobq__store *store, jobq_list_params params,
                          int (*visit)(void *context, const jobq_batch *page), void *context);
-/* Calls the application's progress callback, if any. Returns JOBQ_ECALLBACK if it aborts. */
+/* Tells the application's callback, if any, how many jobs a long operation has handled. Returns
+ * JOBQ_ECALLBACK if the callback aborts the operation. */
 int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
                           int64_t done);
 

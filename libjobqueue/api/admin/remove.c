@@ -129,7 +129,7 @@ static int64_t cancel_batch(removal_state *removal)
 {
     job_batch *batch = &removal->batch;
     const int rc =
-        jobq__cancel_prepared(removal->run->queue->store, batch->cancellations, batch->count);
+        jobq__cancel_execute(removal->run->queue->store, batch->cancellations, batch->count);
     int64_t affected = 0;
 
     if (rc < 0)

@@ -282,9 +282,9 @@ static int load_page(jobq_scan *scan)
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
         .keys_only = keys_only,
         .omits_large = !keys_only && scan->options.omits_payloads && !searches_payloads};
-    /* Unlike jobq__list_read, jobq__list_load adds details for display. */
-    const int rc = scan->is_for_action ? jobq__list_read(scan->handle, &listing, &scan->page)
-                                       : jobq__list_load(scan->handle, &listing, &scan->page);
+    const int rc = scan->is_for_action
+                       ? jobq__list_read(scan->handle, &listing, &scan->page)
+                       : jobq__list_for_display(scan->handle, &listing, &scan->page);
 
     if (has_next_page(scan))
         scan->page_size = next_page_size(scan);

@@ -18,16 +18,18 @@
 #include "orchestration/steps/deliver_signal.h"
 #include "util/error.h"
 
+/* ---- ordering -------------------------------------------------------------------------------- */
+
 static int compare_steps(const void *left, const void *right)
 {
     const jobq__listed_step *a = left, *b = right;
 
     if (a->info.started_at_ms != b->info.started_at_ms)
         return a->info.started_at_ms < b->info.started_at_ms ? -1 : 1;
-    return (a->position > b->position) - (a->position < b->position);
+    return (a->tie_breaker > b->tie_breaker) - (a->tie_breaker < b->tie_breaker);
 }
 
-/* Returns the `position` by which compare_steps orders the entries of one millisecond. It puts the
+/* Returns the number by which compare_steps orders the entries of one millisecond. It puts the
  * steps first, then the undos, then the signals:
  *
  * - A step has record->position, its place among the steps of the job.
@@ -44,6 +46,8 @@ static int64_t tie_breaker_of(const jobq__step_record *record, int64_t occurrenc
     return record->kind == JOBQ_STEP_KIND_UNDO ? middle - (record->position & middle)
                                                : record->position;
 }
+
+/* ---- decoding an entry ----------------------------------------------------------------------- */
 
 static void copy_record_to_info(const jobq__step_record *record, jobq_step_info *info)
 {
@@ -86,7 +90,7 @@ static bool decode_entry(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
         record.ended_at_ms = record.due_at_ms;
     }
     copy_record_to_info(&record, info);
-    out->position = tie_breaker_of(&record, info->occurrence);
+    out->tie_breaker = tie_breaker_of(&record, info->occurrence);
     return true;
 }
 
@@ -112,7 +116,8 @@ static bool has_pending_undo(const jobq__step_list *list, const jobq_step_info *
 }
 
 /* Sets the key that the step can pass to a service such as a payment API. If a charge was refunded
- * by its undo and then runs again, it needs a new key. The stored `generation` provides that. */
+ * by its undo and then runs again, it needs a new key. The key therefore includes a stored
+ * counter, the `generation`. */
 static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -131,6 +136,8 @@ void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_inf
     if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_UNDO)
         set_idempotency_key(list, info);
 }
+
+/* ---- reading the list ------------------------------------------------------------------------ */
 
 static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batch *job_out,
                                     jobq_attachments *attachments_out)

@@ -10,7 +10,7 @@
 
 typedef struct {
     jobq_step_info info;
-    int64_t position; /* orders the steps that began in the same millisecond */
+    int64_t tie_breaker; /* orders the steps that began in the same millisecond */
 } jobq__listed_step;
 
 typedef struct {

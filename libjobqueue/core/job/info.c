@@ -361,7 +361,7 @@ bool jobq__info_needs_body(const jobq_info *info, const char *selector)
         return false;
     /* The header of a job with a large body usually has an abridged copy of the arguments. */
     copy = decode_header(info)->header.arguments;
-    return !copy.p || (selector && jobq__arguments_may_lack(copy, selector));
+    return !copy.p || (selector && jobq__arguments_need_payload(copy, selector));
 }
 
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)

@@ -47,7 +47,7 @@ static jobq__usage *find_or_add_usage(jobq__queue_lanes *queue, jobq_slice id)
     (*link)->usage.rule = jobq__rule_for_selector(queue->txn, queue->rules, id);
     /* Repairing a damaged queue record drops the selectors' counts, so jobs may end that were never
      * counted here. This flag keeps the counts from becoming negative. */
-    (*link)->usage.is_rebuilt = true;
+    (*link)->usage.may_undercount = true;
     return &(*link)->usage;
 }
 

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * How limits and pauses of jobs are stored, and which of them apply to a group of jobs. A rule is
- * one limit or pause as the user set it.
+ * Stores a queue's rules, and finds those that apply to a group of jobs. A rule is one limit or
+ * pause as the user set it. A group is a label that jobs get at the push, such as "customer-7".
  *
- * A group is a set of jobs that share limits, such as those of one customer. A limit for one group
- * has its own key in the queue's key-value map, because there may be very many. All other rules of
- * a queue are called "shared", because they are stored together under one key.
+ * Rules are kept in the queue's key-value map, which is read and written through a transaction,
+ * `txn`. A limit for one group has its own key, because there may be very many. All other rules
+ * share one key, and are therefore called shared rules.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_RULES_H
 #define JOBQ_ORCHESTRATION_LIMITS_RULES_H
 
 #include "orchestration/coordinator/txn/txn.h"
 
-enum { JOBQ__MAX_SHARED_LIMITS = 100, JOBQ__MAX_PAUSES = 200 };
+enum { JOBQ__MAX_SHARED_LIMITS = 100, JOBQ__MAX_PAUSES = 200 }; /* per queue */
 /* The paused_until_ms of a pause without an end. */
 #define JOBQ__UNTIL_RESUMED JOBQ__RECORD_NUMBER_MAX
 
@@ -28,21 +28,23 @@ typedef struct {
     jobq_slice attribution;  /* who set the rule (core/attribution.h) */
 } jobq__rule;
 
+/* How a rule selects its jobs. The comments say what the rule's `subject` is. */
 typedef enum {
-    JOBQ__BY_NAME,
-    JOBQ__BY_TAG,
-    JOBQ__BY_ARGUMENT,
-    JOBQ__BY_PREFIX,
-    JOBQ__BY_GROUP
+    JOBQ__BY_NAME,     /* a job name, as it is displayed */
+    JOBQ__BY_TAG,      /* a tag */
+    JOBQ__BY_ARGUMENT, /* NAME=VALUE */
+    JOBQ__BY_PREFIX,   /* "customer-" for all groups that match "customer-*" */
+    JOBQ__BY_GROUP     /* one group */
 } jobq__rule_kind;
 
+/* A rule for some of the queue's jobs. */
 typedef struct {
     jobq__rule_kind kind;
-    /* A display name, a tag, NAME=VALUE, a prefix of groups without its "*", or a group. */
     jobq_slice subject;
     jobq__rule rule;
 } jobq__shared_rule;
 
+/* Everything that is stored under the shared key. */
 typedef struct {
     jobq__rule queue; /* the limit of the whole queue */
     /* The pauses and then the limits, each sorted by kind and subject. */
@@ -50,38 +52,53 @@ typedef struct {
     size_t count;
 } jobq__shared_rules;
 
+/* ---- examining a rule ------------------------------------------------------------------------ */
+
+/* Whether the rule sets no option and is no pause. */
 bool jobq__rule_is_empty(const jobq__rule *rule);
 /* Whether the rule is a pause that is over, but has not been removed yet. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule);
 /* Whether the rule is for a "selector": a job name, a tag or an argument. */
 bool jobq__rule_has_selector(const jobq__shared_rule *item);
-/* Replaces the options that `specific` sets, and keeps the longer pause. */
-void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific);
-/* Decodes the value of a key from jobq__group_rule_key. Returns false if it is unreadable. The rule
- * is then empty, as it is for an absent value. */
-bool jobq__rule_decode(jobq_slice value, jobq__rule *out);
+/* Returns the group as the user wrote it, such as "customer-7" or "customer-*". Returns "" if the
+ * rule is for a job name, a tag or an argument. */
+jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
 
+/* ---- loading and saving ---------------------------------------------------------------------- */
+
+/* Returns the key under which the group's own limit is stored. */
 jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group);
+/* Decodes that key's value. Returns false if it is corrupt. A corrupt or missing value gives an
+ * empty rule. */
+bool jobq__rule_decode(jobq_slice value, jobq__rule *out);
 /* Stores the rule for one group, or deletes it if it is empty. */
 void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *rule);
 
+/* Returns the key under which the shared rules are stored. */
 jobq_slice jobq__shared_rules_key(jobq__txn *txn);
-/* Returns false if the stored rules are unreadable. `out` is then empty, as it is if none exist. */
+/* Returns false if the stored value is corrupt. A corrupt or missing value gives no rules. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
-/* Stores the rules, and updates JOBQ_QUEUE_LIMITED and JOBQ_QUEUE_SELECTIVE in txn->flags. */
+/* Stores the rules. Also updates txn->flags, from which workers learn whether the whole queue has a
+ * limit, and whether they must compare each fetched job with the rules. */
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
-/* Returns the rule's group, its prefix followed by "*", or "" for a selector. */
-jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
-/* Whether the rule is for this group or a prefix of it. Not even "*" covers the hidden group in
- * which jobs without a group wait. */
+/* ---- the rules that apply to a group --------------------------------------------------------- */
+
+/* Whether the rule is for this group or a prefix of it. Jobs without a group get an internal group
+ * while they wait for a limit. No rule covers that one, not even "*". */
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group);
+/* Whether a pause that has not ended covers the group. */
 bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared,
                            jobq_slice group);
 
-/* Finds the options that apply to a group. Each comes from the most specific rule that sets it.
- * The result always has a weight, and has a concurrency of 1 if the group is ordered. Returns false
- * if the group's own rule is unreadable. */
+/* Copies the options that `specific` sets into `rule`. Of two pauses, the longer one remains. */
+void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific);
+/* Combines all rules that cover a group. Each option comes from the most specific rule that sets
+ * it. If "customer-*" sets a concurrency of 2 and a rate, and "customer-7" a concurrency of 5, that
+ * group gets the concurrency 5 and the rate.
+ *
+ * The weight defaults to 1, and an ordered group always gets a concurrency of 1. Returns false if
+ * the group's own rule is corrupt. */
 bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
                           jobq__rule *out);
 

@@ -315,7 +315,7 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .may_lack_keys = true,
                                .lanes = {.txn = txn},
-                               .usage = {.is_rebuilt = true}};
+                               .usage = {.may_undercount = true}};
 
     jobq__txn_delete(txn, key);
     while (jobq__txn_next_page(txn, &page))
@@ -358,7 +358,7 @@ static void rebuild_group(jobq__txn *txn, jobq_slice key)
     jobq__group_state group = {.name = jobq__key_group(key),
                                .arrived = MAX_COUNT / 2,
                                .turn = 1,
-                               .usage = {.is_rebuilt = true}};
+                               .usage = {.may_undercount = true}};
 
     jobq__lane_init(&group.base, jobq__slice_text(""));
     rebuild_lanes(txn, &group);

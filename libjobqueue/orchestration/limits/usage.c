@@ -11,7 +11,7 @@
  * - Rate: an admitted job takes one of rule.rate "permits", and counts in `unstarted`. Once the job
  *   starts, it counts in `started` for one period (rule.per_ms), and then the permit returns.
  *
- * `starts` is the sliding window log behind `started`: pairs of a time and a count, oldest first.
+ * `start_log` is the sliding window log behind `started`: pairs of time and count, oldest first.
  * At 5 jobs a minute, with the log (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
  * If jobs are waiting, a timer runs the coordinator at that time.
  *
@@ -31,7 +31,7 @@ enum {
     PAIR_SIZE = 16 /* bytes: a time and a count */
 };
 
-/* Reads the rest of `in`, and sets `starts` and `started` to the part of the log that lies within
+/* Reads the rest of `in`, and sets `start_log` and `started` to the part of the log that is in
  * the last period. The log has no expiry times, so a changed period applies at once. */
 static void decode_start_log(jobq__decoder *in, jobq__usage *usage, int64_t now_ms)
 {
@@ -44,7 +44,7 @@ static void decode_start_log(jobq__decoder *in, jobq__usage *usage, int64_t now_
 
         if (usage->rule.rate && !is_in_window && at_ms + usage->rule.per_ms > now_ms) {
             is_in_window = true;
-            usage->starts = from_this_pair;
+            usage->start_log = from_this_pair;
         }
         if (is_in_window)
             usage->started += count;
@@ -59,7 +59,7 @@ jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_
     usage.retrying = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
     usage.unstarted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
     usage.timer_at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
-    usage.is_rebuilt = jobq__decode_byte(in);
+    usage.may_undercount = jobq__decode_byte(in);
     decode_start_log(in, &usage, now_ms);
     return usage;
 }
@@ -70,9 +70,9 @@ void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
     jobq__encode_int(out, usage->retrying);
     jobq__encode_int(out, usage->unstarted);
     jobq__encode_int(out, usage->timer_at_ms);
-    jobq__buf_addc(out, (char)usage->is_rebuilt);
-    if (usage->starts.n > 0)
-        jobq__buf_add(out, usage->starts.p, usage->starts.n);
+    jobq__buf_addc(out, (char)usage->may_undercount);
+    if (usage->start_log.n > 0)
+        jobq__buf_add(out, usage->start_log.p, usage->start_log.n);
 }
 
 /* ---- the times of starts --------------------------------------------------------------------- */
@@ -117,7 +117,7 @@ static int64_t add_starts(start_writer *writer, int64_t at_ms, int64_t count, in
     return ended_here;
 }
 
-/* Rewrites usage->starts, and appends the starts that this round has learnt of (new_starts).
+/* Rewrites start_log, and appends the starts that this round has learnt of (unlogged_starts).
  *
  * A handler begins slightly after its start is reported, and the limit must hold for the times at
  * which handlers really begin. With a period of one second, a start that is reported at 0 ms is
@@ -135,7 +135,7 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
     int64_t ended_left = usage->started - running;
     start_writer writer = {.out = jobq__txn_encoder(txn),
                            .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD};
-    jobq__decoder in = jobq__decoder_of(usage->starts);
+    jobq__decoder in = jobq__decoder_of(usage->start_log);
 
     while (in.n >= PAIR_SIZE) {
         const int64_t at_ms = jobq__decode_int(&in);
@@ -143,12 +143,12 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
 
         ended_left -= add_starts(&writer, at_ms, count, ended_left, now_ms);
     }
-    if (usage->new_starts > 0) {
-        add_starts(&writer, now_ms + margin_ms, usage->new_starts, ended_left, now_ms);
-        usage->new_starts = 0;
+    if (usage->unlogged_starts > 0) {
+        add_starts(&writer, now_ms + margin_ms, usage->unlogged_starts, ended_left, now_ms);
+        usage->unlogged_starts = 0;
     }
     flush_pair(&writer);
-    usage->starts = jobq__txn_encoded(txn);
+    usage->start_log = jobq__txn_encoded(txn);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -173,14 +173,14 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
     add_to_counts(usage, new_flags, count);
     /* If the stored usage was corrupt, its counts were reset. A job that was admitted before the
      * reset would make them negative when it ends. */
-    if (usage->is_rebuilt) {
+    if (usage->may_undercount) {
         usage->admitted = jobq__max(usage->admitted, 0);
         usage->retrying = jobq__max(usage->retrying, 0);
         usage->unstarted = jobq__max(usage->unstarted, 0);
     }
     if (usage->rule.rate && has_just_started) {
         usage->started += count;
-        usage->new_starts += count;
+        usage->unlogged_starts += count;
     }
 }
 
@@ -214,7 +214,7 @@ bool jobq__usage_is_zero(const jobq__usage *usage)
 /* Returns when `count` of the started jobs' permits will have returned. */
 static int64_t permits_returned_at(const jobq__usage *usage, int64_t count)
 {
-    jobq__decoder in = jobq__decoder_of(usage->starts);
+    jobq__decoder in = jobq__decoder_of(usage->start_log);
     int64_t at_ms = 0;
 
     while (count > 0 && in.n >= PAIR_SIZE) {

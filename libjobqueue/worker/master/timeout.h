@@ -1,27 +1,38 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when the master (the supervising process) interrupts or kills a running job. The decision
- * is a pure function of a snapshot of the child's shared memory (its slot). A job is identified by
- * its delivery number, a serial number that it gets when it is sent to a child.
+ * Decides how the master (the supervising process) stops a job that runs in a child process:
+ *
+ * 1. When the job times out or must stop at once, the master interrupts it with a signal.
+ * 2. It repeats the signal until the child confirms that the handler has received the interrupt.
+ * 3. It kills the child if no confirmation comes in time, or if the handler is still running a
+ *    grace period after the confirmation.
+ *
+ * The decision is a pure function of a snapshot of the child's shared memory (its "slot").
  */
 #ifndef JOBQ_WORKER_MASTER_TIMEOUT_H
 #define JOBQ_WORKER_MASTER_TIMEOUT_H
 
 #include "worker/ipc/shm.h"
 
-/* A handler that has not received its interrupt after this long is assumed to be blocked. */
+/* How long the master waits for the confirmation, unless the grace period is shorter. */
 enum { JOBQ__INTERRUPT_LIMIT_MS = 1000 };
 
+/* The snapshot for one job. A job is identified by its delivery number, a serial number that it
+ * gets when it is sent to a child. */
 typedef struct {
-    uint64_t running_delivery;  /* 0 = none */
-    int64_t deadline_ms;        /* when the job times out; 0 = never */
-    int64_t grace_ms;           /* how long it may run on after an interrupt (timeout_grace) */
-    uint64_t interrupt_sent_to; /* the delivery that was last sent an interrupt */
+    uint64_t running_delivery; /* the job's delivery number; 0 if no job is running */
+    int64_t deadline_ms;       /* when the job times out; 0 = never */
+    int64_t grace_ms;          /* how long it may run on after an interrupt (timeout_grace) */
+
+    /* The last interrupt and the last confirmation. Each may be left over from an earlier job, and
+     * counts only if its delivery number equals running_delivery. */
+    uint64_t interrupt_sent_to; /* a delivery number */
     uint32_t interrupt_kind;    /* JOBQ_INTERRUPT_* */
     int64_t interrupt_sent_ms;
-    uint64_t interrupt_received_by; /* the delivery that last received one */
+    uint64_t interrupt_received_by; /* a delivery number */
     int64_t interrupt_received_ms;
-    bool hard_cancelled; /* it was cancelled with the option `hard`, which interrupts it */
+
+    bool hard_cancelled; /* the job was cancelled with the option `hard`, which interrupts it */
 } jobq__timeout_input;
 
 enum {
@@ -32,14 +43,16 @@ enum {
 };
 
 typedef struct {
-    int action; /* JOBQ__TIMEOUT_* */
-    uint32_t kind;
-    int64_t next_ms; /* next check; INT64_MAX = none */
+    int action;      /* JOBQ__TIMEOUT_* */
+    uint32_t kind;   /* the reason for an interrupt or kill: a timeout or a request to stop */
+    int64_t next_ms; /* when to decide again; INT64_MAX if there is no deadline */
 } jobq__timeout_decision;
 
-/* Takes a snapshot of `run`, the slot's entry for one job. running_delivery is 0 if unused. */
+/* Takes a snapshot of `run`. A slot has one such entry for each job that the child can run at
+ * once. */
 void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out);
-/* `hard_stop` means that the worker is shutting down without waiting for running jobs. */
+/* Decides what to do about the job now. `hard_stop` means that the worker is shutting down without
+ * waiting for running jobs. */
 void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
                           jobq__timeout_decision *out);
 

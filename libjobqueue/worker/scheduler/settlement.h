@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the settlements of ended jobs, using core/job/settlement.h, and handles the store's
- * replies.
+ * Stores the outcomes of a worker's ended jobs. A settlement is the store write that makes a job
+ * done, dead or ready again, like an ack or nack. Settlements are sent together in an "exchange",
+ * the store call that also fetches new jobs (exchange.c). A jobq__inflight is the worker's record
+ * of a job that it has reserved.
  *
- * A settlement is the store write that makes a job done, dead or ready again. An exchange is
- * the store call that sends settlements and fetches new jobs.
- *
- * A settlement that meets another transaction's lock is postponed. The job stays reserved, and its
- * settlement is left out of the exchanges until input.deadlines.resend_at_ms.
+ * If another transaction has locked a job, the worker does not wait for the lock. It postpones the
+ * settlement: the job stays reserved, and the settlement is sent again after a short delay.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
 #define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
@@ -19,24 +18,39 @@
 typedef struct jobq__settlements {
     jobq_settlement *items;
     jobq__inflight **jobs;   /* the job of each item */
-    size_t max;              /* per exchange */
+    size_t max;              /* the most items that one exchange may send */
     int64_t resend_delay_ms; /* doubles while settlements remain postponed */
     bool abandoned;          /* the worker has given up on storing its outcomes */
 } jobq__settlements;
 
+/* ---- start and shutdown ---------------------------------------------------------------------- */
+
+/* Allocates the arrays of scheduler->settlements for `capacity` jobs. Returns 0 or JOBQ_ENOMEM. */
 int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity);
+/* For a stopping worker that gives up on the store: reports the ended jobs and frees them, without
+ * storing their outcomes. */
+void jobq__settlement_abandon_all(jobq__scheduler *scheduler);
 void jobq__settlements_free(jobq__scheduler *scheduler);
-/* Whether the next exchange should include this ended job. */
+
+/* ---- before an exchange, for each ended job -------------------------------------------------- */
+
+/* Whether to send the job's settlement now. That is false only during the delay of a postponed
+ * one. */
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
-/* Call after an exchange. `resent`: the postponed settlements were due when it was prepared. */
-void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
-/* The strings in `out` are valid until the exchange is complete. Returns false if it has to wait
- * for a later exchange. */
+/* Builds the job's settlement in `out`, whose strings are valid until the exchange is complete.
+ *
+ * For some jobs it must first ask the store whether they have work to undo, such as a charge to
+ * refund. If that fails, it postpones the settlement and returns false. */
 bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out);
-/* Handles the job's `status`. Frees the entry unless the settlement must be repeated. */
+
+/* ---- after an exchange ----------------------------------------------------------------------- */
+
+/* Handles the store's reply for one job, which the caller has put into inflight->status. Reports
+ * the outcome and frees `inflight`, unless the settlement must be sent again. */
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Reports all unsettled results as lost and discards them. */
-void jobq__settlement_abandon_all(jobq__scheduler *scheduler);
+/* Call once, after all replies. Sets when to send the postponed settlements again. `resent` says
+ * that this exchange has just tried them, so that a new, longer delay begins. */
+void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
 
 #endif

@@ -3,6 +3,12 @@
  * A thin layer over libmariadb: calls with a deadline, cached prepared statements, results and
  * errors. Unless stated otherwise, a function returns 0, or sets the last error and returns its
  * code.
+ *
+ * Most of the driver needs only jobq__mysql_run for writes and jobq__mysql_select for reads:
+ *
+ *     rc = jobq__mysql_run(store, SQL_WORKER_DEREGISTER, ARGS(bytes_arg(worker_id)));
+ *
+ * `store` holds the connection, and the SQL_* constants are generated from ../sql/queries/.
  */
 #ifndef JOBQ_DRIVER_MYSQL_CLIENT_H
 #define JOBQ_DRIVER_MYSQL_CLIENT_H
@@ -14,13 +20,16 @@
 typedef struct mysql_store mysql_store;
 typedef struct mysql_statement mysql_statement;
 
-/* ---- options.c ------------------------------------------------------------------------------- */
+/* ---- the options of the DSN (options.c) ------------------------------------------------------ */
 
+/* The options that are specific to this driver. The list ends with NULL. */
 extern const char *const jobq__mysql_option_names[];
+/* Validates the options in store->config, and copies them to the fields of `store`. */
 int jobq__mysql_parse_options(mysql_store *store);
-int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db); /* before connecting */
+/* Passes the options to libmariadb. Call it before connecting. */
+int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db);
 
-/* ---- wire.c ---------------------------------------------------------------------------------- */
+/* ---- network calls (wire.c) ------------------------------------------------------------------ */
 
 /* These wrap the libmariadb calls of similar names, and give up at store->deadline_us. */
 int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, unsigned int port);
@@ -28,13 +37,15 @@ int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *s
 int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt);
 int jobq__mysql_wire_store_result(mysql_store *store, MYSQL_STMT *stmt);
 int jobq__mysql_wire_next_result(mysql_store *store, MYSQL_STMT *stmt); /* 1 if there is one */
-int jobq__mysql_query(mysql_store *store, const char *sql); /* no parameters and no result */
-/* Reads the columns of the first row as integers. NULL is read as 0. */
+
+/* Sends SQL as text, without preparing it. It must have no parameters and no result. */
+int jobq__mysql_query(mysql_store *store, const char *sql);
+/* The same for a query whose first row has `count` integers. NULL is read as 0. */
 int jobq__mysql_query_ints(mysql_store *store, const char *sql, int64_t *values, unsigned count);
 /* Returns false if the server closed the idle connection or sent unexpected data. */
 bool jobq__mysql_is_connection_usable(const mysql_store *store);
 
-/* ---- error.c --------------------------------------------------------------------------------- */
+/* ---- errors (error.c) ------------------------------------------------------------------------ */
 
 enum {
     /* The server's error numbers that the driver handles specially. */
@@ -49,6 +60,7 @@ enum {
     MYSQL_FUNCTION_NEEDS_SUPER = 1419,
     MYSQL_LOCK_NOWAIT = 3572 /* MariaDB reports MYSQL_LOCK_WAIT_TIMEOUT instead */
 };
+
 bool jobq__mysql_last_error_is(int mysql_code);
 /* These set the last error from a MySQL error, and return its JOBQ_E* code. They also decide
  * whether to retry (store->should_retry) and to drop the connection (store->broken). */
@@ -58,11 +70,14 @@ int jobq__mysql_fail_read_only(mysql_store *store); /* as if the server had reje
 /* Handles the failure of a compound statement (BEGIN ... END). If the server or a proxy does not
  * support such statements, stops using them on this connection and returns 0. */
 int jobq__mysql_handle_compound_error(mysql_store *store, int error);
-/* Changes the last error to JOBQ_EUNKNOWN if a write may have been committed. */
+/* If a connection fails before the reply to a write arrives, the write may have been committed.
+ * This changes the last error to JOBQ_EUNKNOWN where the caller must know that, and returns the
+ * last error's code. */
 int jobq__mysql_lost_reply_error(mysql_store *store);
-int jobq__mysql_missing_result_error(void); /* JOBQ_EPROTO */
+/* Sets and returns JOBQ_EPROTO, for a query that must return a row but did not. */
+int jobq__mysql_missing_result_error(void);
 
-/* ---- statement.c ----------------------------------------------------------------------------- */
+/* ---- prepared statements and writes (statement.c) -------------------------------------------- */
 
 /* The value of a query's parameter. ARG_END ends an array of arguments. */
 typedef struct {
@@ -92,7 +107,7 @@ static inline mysql_arg bytes_list_arg(const jobq_slice *values, size_t count)
     return (mysql_arg){.type = ARG_BYTES_LIST, .data = values, .count = count};
 }
 
-/* The arguments of a query, in the order of its `params` line. */
+/* The arguments of a query, in the order of the `-- params:` line in its .sql file. */
 #define ARGS(...) ((const mysql_arg[]){__VA_ARGS__, {.type = ARG_END}})
 
 /* A query from sql/queries/ with its arguments. It is prepared once per connection and cached by
@@ -104,10 +119,10 @@ static inline mysql_arg bytes_list_arg(const jobq_slice *values, size_t count)
  *   {7, 8}, `VALUES [(:ids),]` runs as `VALUES (7),(8)`. */
 typedef struct {
     const char *sql;
-    const mysql_arg *args; /* ARGS(), NULL, or rows (see row_size) */
+    const mysql_arg *args; /* usually from ARGS(); NULL if there are none */
     size_t repeat;         /* the number of copies of the section in brackets */
     size_t row_size;       /* if not 0, `args` has this many arguments for each copy */
-    bool bulk;             /* prepare one copy, and send the rows by bulk execution (bulk.c) */
+    bool bulk;             /* prepare one copy only (see jobq__mysql_supports_bulk) */
 } mysql_call;
 
 /* These execute a write and set store->matched_rows and store->insert_id. */
@@ -117,21 +132,25 @@ int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
  * many statements as max_allowed_packet requires, so it must be called in a transaction. */
 int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg *args,
                             size_t row_size, size_t count);
+/* Empties the cache of prepared statements, after the connection was closed. */
+void jobq__mysql_free_statements(mysql_store *store);
+
+/* Whether the server has MariaDB's bulk execution, which runs one prepared statement for many rows
+ * of arguments in a single round trip (bulk.c). */
+bool jobq__mysql_supports_bulk(MYSQL *db);
+/* Rounds up to a power of four. Each list length needs its own prepared statement, so lists are
+ * padded to such a length to keep the number of statements small. */
+size_t jobq__mysql_padded_length(size_t length);
 /* Returns how many of `count` rows the next INSERT should have. Without bulk execution this is a
  * power of four, to limit the number of prepared statements. */
 size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count);
 /* The size up to which rows are combined in one statement. */
 int64_t jobq__mysql_max_statement_bytes(const mysql_store *store);
-/* Rounds up to a power of four. Each list length needs its own prepared statement, so lists are
- * padded to such a length to keep the number of statements small. */
-size_t jobq__mysql_padded_length(size_t length);
-void jobq__mysql_free_statements(mysql_store *store);
-bool jobq__mysql_supports_bulk(MYSQL *db);
 
-/* ---- rows.c ---------------------------------------------------------------------------------- */
+/* ---- reading results (rows.c) ---------------------------------------------------------------- */
 
-/* Results are buffered, so other queries can run while one is being read. A result is valid until
- * its query runs again or the current attempt of the operation ends. */
+/* Executes a query. Its result is buffered, so other queries can run while it is being read. It is
+ * valid until the same query runs again, or until jobq__mysql_free_results. */
 int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
                        jobq__sql_rows **rows_out);
 /* The same for a query that has a [repeated section]. */
@@ -145,6 +164,7 @@ int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg
 /* For statements with several results. These return 1 for a result set, or 0 after the last one. */
 int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out);
 int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows);
+/* Frees all buffered results. ../operation.c does this after each try of a driver operation. */
 void jobq__mysql_free_results(mysql_store *store);
 
 int jobq__mysql_column_count(const jobq__sql_rows *rows);

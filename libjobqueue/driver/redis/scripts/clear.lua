@@ -9,7 +9,8 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
---   ARGV[2]  1 to delete nothing if any job has attachments (saved step results or signals)
+--   ARGV[2]  1 to delete nothing if any job has attachments (saved step results or signals). Such a
+--            job may have work to undo, so the caller then examines the jobs one by one.
 --
 -- Returns the number of jobs deleted, and 1 if more may remain.
 
@@ -26,7 +27,7 @@
 
 local MAX_BYTES, PAGE_SIZE = 16777216, 50
 local queue, limit = KEYS[1], tonumber(ARGV[1])
-local deleted, bytes_deleted, must_notify = 0, 0, has_waiters(queue)
+local deleted, bytes_deleted, has_waiting_clients = 0, 0, has_waiters(queue)
 
 if ARGV[2] == '1' and key_exists(queue .. ':attached') then
     return {0, 0}
@@ -51,30 +52,35 @@ local function delete_pages(read_page, delete_item)
     end
 end
 
--- Cleans up after a job's stream entry or record was deleted, and counts the job. `admission` has
--- the flags with which the job counted against limits. The journal, the queue's log of job events,
--- tells the code that applies those limits that the job no longer counts.
+-- Cleans up after a job's stream entry or record was deleted, and counts the job. `location` is
+-- where the job was: "stream number:entry id", or IN_RECORDS for the hash :jobs. `admission` has
+-- the flags with which it counted against concurrency and rate limits.
 local function finish_deletion(location, id, job, admission)
+    -- Log that the flags are now 0, so that a worker gives the job's share of a limit to another.
     journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
     call('ZREM', queue .. ':retrying', id)
-    if must_notify then
+    if has_waiting_clients then
         notify_finished(queue, location, id)
     end
     deleted, bytes_deleted = deleted + 1, bytes_deleted + #job
 end
 
-local function clear_stream(priority)
-    local stream = queue .. ':p' .. priority
+-- ---- ready jobs ---------------------------------------------------------------------------------
+
+-- Deletes the ready jobs of one stream: first the returned ones, then those that were never read. A
+-- queue has separate streams for its priorities, and priorities() returns their numbers.
+local function clear_stream(stream_no)
+    local stream = queue .. ':p' .. stream_no
 
     -- `job` is nil for a pending entry that was deleted manually.
     local function delete_ready(entry_id, job, encoded_meta)
-        local location = priority .. ':' .. entry_id
+        local location = stream_no .. ':' .. entry_id
         local admission = job and admission_of(current_meta(queue, location, encoded_meta))
         delete_entry(queue, location)
         if job then
-            finish_deletion(location, id_and_key(job, priority, entry_id), job, admission)
+            finish_deletion(location, id_and_key(job, stream_no, entry_id), job, admission)
         end
     end
 
@@ -88,6 +94,8 @@ local function clear_stream(priority)
             function(entry) delete_ready(entry[1], decode_entry(entry[2])) end)
     end
 end
+
+-- ---- delayed and blocked jobs -------------------------------------------------------------------
 
 local function read_delayed(count)
     return call('ZRANGE', queue .. ':delayed', 0, count - 1)
@@ -118,14 +126,17 @@ local function delete_blocked(member)
     delete_record(id_of_member(member))
 end
 
+-- ---- main ---------------------------------------------------------------------------------------
+
+allow_writes_at_maxmemory(queue)
+
 -- Deleting a job can make its successor (a job that waits for its unique key) ready in a stream
 -- that has already been cleared, so the loop may have to repeat.
-allow_writes_at_maxmemory(queue)
 local has_successors = call('EXISTS', queue .. ':successor') == 1
 repeat
     local deleted_before = deleted
-    for _, priority in ipairs(priorities(queue)) do
-        clear_stream(priority)
+    for _, stream_no in ipairs(priorities(queue)) do
+        clear_stream(stream_no)
     end
     delete_pages(read_blocked, delete_blocked)
     delete_pages(read_delayed, delete_delayed)

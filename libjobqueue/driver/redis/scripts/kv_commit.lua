@@ -210,7 +210,7 @@ local function admit(group, count, admission, mark)
         call('ZREM', queue .. ':blocked', unpack(members))
         for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(ids))) do
             local record = encoded and decode_record(encoded)
-            if record and is_member_of(members[i], ids[i], record) then
+            if record and is_member_current(members[i], ids[i], record) then
                 admit_job(ids[i], record, admission)
                 count = count - 1
             end

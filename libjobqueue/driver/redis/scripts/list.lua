@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of a queue's jobs in one state. Each state has its own list_*() function, which
--- appends to `infos` until the page is full.
+-- Lists a page of a queue's jobs in one state. The end of this file chooses a function for the
+-- state, which appends to `infos` until the page is full.
 --
 -- Ready and reserved jobs are entries of Redis streams. Streams 0 to 9 hold the jobs of those
 -- priorities, and streams 10 to 19 the jobs of the same priorities that have waited for a limit.
@@ -38,18 +38,23 @@
 -- Other states use only the position, with rank and section 0. A parameter named `after` is the
 -- position after which to continue, or nil to start at the beginning.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
-local SCAN_SIZE = 500
+
+local SCAN_SIZE = 500 -- items per Redis command
 local RESERVED, NOT_RESERVED = true, false
+
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
 -- What entry_info() and record_info() need to describe any job of this page.
 local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[4]), now = now}
-local after_rank, after_section, after_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
+local cursor_rank, cursor_section, cursor_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 local infos = {}
 
 local function make_cursor(rank, section, position)
     return rank .. '.' .. section .. '.' .. position
 end
 
+-- ---- jobs in streams ----------------------------------------------------------------------------
+
+-- Whether a stream consumer is a worker that is still alive. `consumer` may be nil.
 local function has_valid_lease(consumer)
     local worker = worker_of(consumer)
     return worker ~= nil and lease_expiry(queue, worker) > now
@@ -110,21 +115,25 @@ local function list_new(rank, stream_no, after)
     if last_delivered and (not after or entry_precedes(after, last_delivered)) then
         after = last_delivered
     end
+    -- `after` is still nil only if the stream has no consumer group.
     if not after or #infos >= limit then
         return
     end
     for _, entry in ipairs(entries_after(stream, after, limit - #infos)) do
         local cursor = make_cursor(rank, SECTION_NEW, entry[1])
+        -- The entry is {entry id, fields}. It has no consumer (nil) and 0 deliveries.
         infos[#infos + 1] =
             entry_info(source, cursor, stream_no, entry[1], nil, 0, decode_entry(entry[2]))
     end
 end
 
+-- ---- jobs in sorted sets ------------------------------------------------------------------------
+
 -- Until the page is full, calls visit(id, position) for the members of a sorted set whose score is
--- above `min_time` and at most `max_time`. A position, such as `after`, has the form "time.id".
-local function visit_members(key, min_time, max_time, after, visit)
+-- above `later_than` and at most `max_time`. A position, such as `after`, has the form "time.id".
+local function visit_sorted_set(key, later_than, max_time, after, visit)
     local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
-    local first = min_time and call('ZCOUNT', key, '-inf', min_time) or 0
+    local first = later_than and call('ZCOUNT', key, '-inf', later_than) or 0
     if after_time then -- id .. '\0' sorts just after the id, so the cursor's own job is skipped too
         first = math.max(first, count_before(key, after_time, after_id .. '\0'))
     end
@@ -142,12 +151,15 @@ local function visit_members(key, min_time, max_time, after, visit)
     end
 end
 
--- Lists the records of a state. The options are `min_time`, `max_time` and `after` as above, a
--- `priority` to filter by, and the `rank` and `section` for the cursors.
+-- Lists the delayed or done jobs. `options` may have:
+--
+--   later_than, max_time, after   as in visit_sorted_set()
+--   priority                      lists only the jobs of this priority
+--   rank, section                 are copied into each job's cursor
 local function list_records(record_state, options)
     local key = queue .. INDEX_OF_STATE[record_state]
     local max_time = options.max_time or '+inf'
-    visit_members(key, options.min_time, max_time, options.after, function(id, position)
+    visit_sorted_set(key, options.later_than, max_time, options.after, function(id, position)
         local record = read_record(queue, id)
         if record and not record.is_corrupt and record.state == record_state and
             (not options.priority or record.priority == options.priority) then
@@ -157,9 +169,10 @@ local function list_records(record_state, options)
     end)
 end
 
--- Adds a retrying job to the page. A job stays in :retrying while it runs, and is left out then.
--- The hash :ids has the "stream number:entry id" of each job that is in a stream.
-local function add_unless_reserved(id, position)
+-- Adds a job from the sorted set :retrying to the page, unless its retry is already running. During
+-- its backoff the job is a record. It then moves to a stream, and the hash :ids has its location,
+-- "stream number:entry id".
+local function add_retrying_job(id, position)
     local cursor, location = make_cursor(0, 0, position), call('HGET', queue .. ':ids', id)
     if not location then
         local record = read_record(queue, id)
@@ -180,8 +193,8 @@ local function add_unless_reserved(id, position)
     end
 end
 
--- Lists the delayed jobs that are due but not in a stream yet. Each is listed with the stream that
--- has the number of its priority, so streams 10 to 19 have no such section.
+-- A delayed job counts as ready once it is due, even before maintenance moves it to a stream. This
+-- lists such jobs after the stream of their priority. Streams 10 to 19 have no such section.
 local function list_due(rank, stream_no, after)
     if stream_no < RDS_PRIORITIES then
         list_records(JOBQ_DELAYED, {
@@ -191,17 +204,20 @@ local function list_due(rank, stream_no, after)
     end
 end
 
+-- ---- ready, reserved and blocked jobs -----------------------------------------------------------
+
 -- Continues within the cursor's section, and then lists each later section from its beginning.
 local function list_ready()
     local list_section = {
         [SECTION_RETURNED] = list_returned, [SECTION_NEW] = list_new, [SECTION_DUE] = list_due,
     }
-    local first_rank, first_section = tonumber(after_rank or 0), tonumber(after_section or 0)
+    local first_rank, first_section = tonumber(cursor_rank or 0), tonumber(cursor_section or 0)
+    -- priorities() returns the stream numbers in serving order, the highest precedence() first.
     for _, stream_no in ipairs(priorities(queue)) do
         local rank = RDS_STREAMS - 1 - precedence(stream_no)
         for section = SECTION_RETURNED, SECTION_DUE do
             if rank == first_rank and section == first_section then
-                list_section[section](rank, stream_no, after_position)
+                list_section[section](rank, stream_no, cursor_position)
             elseif rank > first_rank or (rank == first_rank and section > first_section) then
                 list_section[section](rank, stream_no, nil)
             end
@@ -212,7 +228,7 @@ end
 -- Merges the reserved jobs of all priorities in push order. A position is "entry id.job id",
 -- because different streams can contain the same entry id.
 local function list_reserved()
-    local after_entry_id, after_id = (after_position or ''):match('^(%d+%-%d+)%.(.*)$')
+    local after_entry_id, after_id = (cursor_position or ''):match('^(%d+%-%d+)%.(.*)$')
     local streams = {}
 
     -- Sets stream.head to the stream's next job, or to nil at its end. Each stream is read from the
@@ -257,7 +273,7 @@ local function list_blocked(group)
         -- range covers these names as well as "acme" itself.
         from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
-    local after = after_position and after_position:gsub('%x%x', function(digits)
+    local after = cursor_position and cursor_position:gsub('%x%x', function(digits)
         return string.char(tonumber(digits, 16))
     end)
     if after and sorts_after(after, group) then
@@ -269,18 +285,20 @@ local function list_blocked(group)
     end)
 end
 
+-- ---- main ---------------------------------------------------------------------------------------
+
 if state == RDS_LIST_RETRYING then
     -- The score is the time until which a job counts as retrying.
-    visit_members(queue .. ':retrying', now, '+inf', after_position, add_unless_reserved)
+    visit_sorted_set(queue .. ':retrying', now, '+inf', cursor_position, add_retrying_job)
 elseif state == JOBQ_READY then
     list_ready()
 elseif state == JOBQ_DELAYED then
-    list_records(JOBQ_DELAYED, {min_time = now, after = after_position})
+    list_records(JOBQ_DELAYED, {later_than = now, after = cursor_position})
 elseif state == JOBQ_RESERVED then
     list_reserved()
 elseif state == JOBQ_BLOCKED then
     list_blocked(ARGV[6])
 else
-    list_records(JOBQ_DONE, {after = after_position})
+    list_records(JOBQ_DONE, {after = cursor_position})
 end
 return infos

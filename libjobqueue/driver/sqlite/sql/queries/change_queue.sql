@@ -7,13 +7,19 @@
 -- waits for them, and "admitted" once it has passed them.
 
 -- name: find_job_to_change
--- Returns the job's seq, its state, and 0 or the reason why it cannot be moved:
--- - EPENDING: it waits for another job's unique key, or another job waits for its key.
+-- Checks whether a job can be moved. Returns its seq, its state, and one of:
+-- - 0: it can be moved.
+-- - EPENDING: it would be separated from another job with the same unique key. One of the two, the
+--   "successor", waits for the other to release that key.
 -- - EEXISTS: its unique key is in use in the target.
--- A job that neither holds nor awaits a unique key can always be moved. There is no row for a
--- reserved job. Nor is there one for a job that has saved intermediate results (attachments) and
--- has run again since the caller read its delivery count, :fence. The unary plus keeps SQLite from
--- searching by queue instead of by id.
+--
+-- There is no row for a job that a worker has reserved.
+--
+-- A running job can save intermediate results (attachments). If such a job has run again since the
+-- caller examined it, the caller's view is out of date, so there is no row either. The column
+-- `fence` counts the job's deliveries, and :fence is the count that the caller saw.
+--
+-- The unary plus keeps SQLite from searching by queue instead of by id.
 -- params: id, now, source, target, state, fence
 SELECT seq, {unreserved_state}, CASE
     WHEN NOT ({owns_or_awaits_key(j)}) THEN 0
@@ -28,19 +34,21 @@ WHERE id = :id AND +queue = :source AND state = :state
     AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq);
 
 -- name: lower_available_at
--- Sets back the due time of a blocked or admitted job, so that it keeps its place in the target.
--- Jobs are ordered by that time, and waiting for a limit can have raised it.
+-- Jobs run in the order of their due time, available_at. Waiting for a limit can have raised that
+-- time, so a job that was first in its group could fall behind the others in the target. This sets
+-- the time of a blocked or admitted job back to the one that the caller has chosen.
 -- params: seq, available_at, is_blocked
 UPDATE jobqueue_job SET available_at = :available_at
 WHERE seq = :seq AND available_at > :available_at
     AND (:is_blocked OR admission & {ADMISSION_ADMITTED});
 
 -- name: set_job_queue
--- Assigns the job to the target, and removes the traces of the source queue:
--- - Limits may have appended a suffix to its group, or given it the placeholder group char(1).
--- - `rank`, the priority as a sort key, is even for an admitted job. `| 1` restores the normal
---   value.
--- - `rescued` marked it as recovered from a dead worker.
+-- Assigns the job to the target, and resets what applied only in the source:
+-- - group_name returns to the group of the push. If a limit covers only some jobs of a group, these
+--   get a suffix so that they wait separately. A job without a group waits in the group char(1).
+-- - `rank` is the priority as a sort key. Each priority has two values: an even one that puts
+--   admitted jobs first, and the next odd one for all others. `| 1` selects the odd one.
+-- - `rescued` marked the job as recovered from a dead worker.
 -- params: seq, target
 UPDATE jobqueue_job
 SET queue = :target, group_name = nullif({group_without_suffix}, char(1)), rank = rank | 1,
