@@ -19,10 +19,13 @@ int jobq__flow_not_found(jobq_slice id);
 int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
-/* Reads the result of the member named `key`, in a transaction on the home queue. `reader` is the
- * index of the member that asks, or -1 for another caller. In a chain, a NULL key selects the
- * member before the reader, or else the last one. `out` owns the memory of *result_out. Returns 0
- * or an error code. */
+
+/* Reads the return value of the member named `key`, in a transaction on the home queue. `out` owns
+ * the memory of *result_out. Returns 0 or an error code.
+ *
+ * In a chain, `key` may be NULL to ask for the previous result. `reader` is then the index of the
+ * member that asks: member 3 gets the result of member 2. A caller outside the chain passes -1, and
+ * gets the result of the last member. */
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out);
 
@@ -31,15 +34,24 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 /* Implements jobq_queue_cancel for a flow id. `hard` also interrupts the running members. Returns
  * JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if the flow has yet to finish, or an error code. */
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
-/* Retries or deletes one page of jobs, with the same contract as jobq__store_update_jobs. */
+
+/* A callback that retries or deletes the jobs page->ids, and sets page->results for each. It can
+ * refuse some, such as a job whose retry would be pointless. Returns 0 or an error code. */
 typedef int (*jobq__page_updater)(void *context, jobq_update_params *page);
-/* Retries or deletes a flow's dead jobs as `update` says; the caller leaves its ids empty. If
- * update.states includes JOBQ_DONE, a finished flow is deleted too. `updater` may be NULL to update
- * the store directly. Returns the number of affected jobs (0 if there is no such flow), or an error
- * code. */
+
+/* Implements an operator's retry or deletion (update.action) that names a flow instead of a job.
+ * The bits of update.states select what is affected:
+ *
+ *     JOBQ_DEAD  the flow's dead jobs. Their ids are passed to `updater` a page at a time, or
+ *                directly to the store if that is NULL.
+ *     JOBQ_DONE  the flow itself, which is deleted if it has finished
+ *
+ * Returns the number of affected jobs (0 if there is no such flow), or an error code. */
 int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
                           jobq__page_updater updater, void *context);
-/* Retries the jobs that the flow has recorded as dead. Returns 0 or an error code. */
+
+/* Retries a flow's dead jobs, except for the cancelled ones. A retried job uses this for the batch
+ * of child jobs that it had started. Returns 0 or an error code. */
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id);
 
 /* ---- health.c -------------------------------------------------------------------------------- */

@@ -27,15 +27,16 @@ enum {
 enum {
     RDS_JOB_FORMAT = 1,       /* the version of the encoding */
     RDS_JOB_PREFIX_SIZE = 15, /* bytes in the fixed part of an encoded job */
-    RDS_DEDUP_SIZE = 8,       /* bytes in the optional field that RDS_DEDUP announces */
+    RDS_DEDUP_SIZE = 8,       /* bytes in the extra field of a job with the flag RDS_DEDUP */
     RDS_META_SIZE = 114       /* bytes of metadata */
 };
 
-/* The first byte of the metadata packs three fields. Each is multiplied by its constant. */
+/* The first byte of the metadata has three fields. Redis's Lua has no bitwise operators, so the
+ * byte is a sum: HAS_DETAIL (or 0) + cancel request * CANCEL_UNIT + admission * ADMISSION_UNIT. */
 enum {
     RDS_META_HAS_DETAIL = 1,    /* bit 0: the job has "details": an error, history or result */
-    RDS_META_CANCEL_UNIT = 2,   /* bits 1 and 2: a request to cancel it */
-    RDS_META_ADMISSION_UNIT = 8 /* the rest: flags for how an admitted job counts against limits */
+    RDS_META_CANCEL_UNIT = 2,   /* bits 1 and 2: JOBQ_CANCEL_* */
+    RDS_META_ADMISSION_UNIT = 8 /* the rest: JOBQ_ADMISSION_*, how it counts against limits */
 };
 
 /* Flags of an encoded job. The first five say which optional parts it has. */
@@ -46,7 +47,7 @@ enum {
     RDS_BODY = 8,
     RDS_GROUP = 16,
     RDS_JOURNALED = 32, /* its end is logged, for example because its batch waits for it */
-    RDS_JOB_FLAGS = 63, /* mask of the flags above, which are copied into a lease token */
+    RDS_JOB_FLAGS = 63, /* mask of the flags above, which a worker keeps for a reserved job */
     RDS_TRACKED = 64,   /* its result is kept (the option `track`) */
     RDS_DEDUP = 128     /* its id stays in use for a time, to detect a repeated push */
 };
@@ -64,8 +65,9 @@ enum {
     RDS_FORM_WITHOUT_LARGE /* everything except large values */
 };
 
-/* The number of arguments per pushed job (scripts/includes/push_item.lua), and its results. */
-enum { RDS_ITEM_ARGS = 7 };
+enum { RDS_ITEM_ARGS = 7 }; /* script arguments per pushed job (scripts/includes/push_item.lua) */
+
+/* The result of pushing one job. */
 enum {
     RDS_PUSH_STORED,
     RDS_PUSH_CONFLICT, /* another job has its unique key */
@@ -81,9 +83,13 @@ enum { RDS_ALL_HAVE_GROUPS = 1, RDS_ALL_HAVE_CUSTOM_IDS = 2 };
 /* In place of a state, this makes list.lua list the jobs that wait for another try. */
 enum { RDS_LIST_RETRYING = -1 };
 
-/* Flags in the reply of reserve.lua. After that script, the client may fetch more jobs with a plain
- * XREADGROUP, a "direct read". A worker needs a lease, which its heartbeat renews, in each queue
- * from which it takes jobs. */
+/* Flags in the reply of reserve.lua, which fetches jobs for a worker.
+ *
+ * A worker needs a lease in each queue from which it takes jobs. Its heartbeat renews the lease,
+ * and if that stops, the jobs go to other workers. The script creates leases as they are needed.
+ *
+ * Passing jobs through Lua is slow, so the client may follow the script with a plain XREADGROUP, a
+ * "direct read". It may keep the jobs from that read only if it has a lease in their queue. */
 enum {
     RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
     RDS_EXHAUSTED = 2,         /* no ready jobs remain */
@@ -95,11 +101,11 @@ enum {
 /* ---- recording outcomes ---------------------------------------------------------------------- */
 
 /* The operations with which settle.lua records the outcome of a reserved job. Each takes one data
- * argument. For many, that is "changes": an encoding of the job's new counters, error, history
- * entry, result and group, and of one number, `operand`, whose meaning depends on the operation.
- *
- * There are four ways to delete a done job, so that a simple job costs fewer Redis commands. */
+ * argument. "Changes" is a packed struct (CHANGES_FORMAT in settle.lua) with the job's new
+ * counters, error, history entry, result and group, and a number called `operand`. */
 enum {
+    /* The job is done. There are four ways to delete it, so that a simple job costs less. */
+
     /* Deletes a done job that has only a stream entry and an index entry. Data: its id. */
     RDS_OP_DELETE_PLAIN,
     /* Also deletes the job's details, and the entry that maps its id to its queue. Data: its id. */
@@ -113,16 +119,23 @@ enum {
     RDS_OP_RETAIN,
     /* Like RETAIN, but drops the body, because the job is kept only to detect a repeated push. */
     RDS_OP_RETAIN_TOMBSTONE,
+
+    /* The job has failed, or must run again. */
+
     /* Makes the job ready again after `operand` milliseconds. Data: changes. */
     RDS_OP_RETRY,
     /* Like RETRY, for a job that waits for a signal or for child jobs, which end the delay. */
     RDS_OP_AWAIT,
-    /* Makes the job dead. Data: changes, with `operand` = reason + RDS_REASON_RANGE * retention. */
+    /* Fails the job for good. Data: changes. `operand` holds both why it has failed and how long to
+     * keep it: reason + RDS_REASON_RANGE * milliseconds. */
     RDS_OP_MARK_DEAD,
     /* Makes the job ready again without using an attempt. Data: changes, or none. */
     RDS_OP_REQUEUE,
     /* Like REQUEUE, for a job that had been rescued. */
     RDS_OP_REQUEUE_RESCUED,
+
+    /* The job is running, or was about to start. */
+
     /* Releases the unique key of a job that stays reserved. No data. */
     RDS_OP_RELEASE_KEY,
     /* Stores the progress of a job that stays reserved. Data: the progress. */
@@ -131,10 +144,13 @@ enum {
     RDS_OP_STARTED,
     /* Blocks the job until it is admitted. Data: changes. */
     RDS_OP_BLOCK,
+
     /* The number of operations. */
     RDS_OP_RANGE
 };
+
 enum { RDS_REASON_RANGE = 256 }; /* exceeds every code for why a job is dead */
+
 /* The numbers of arguments of settle.lua: at the start, per stream and per operation. */
 enum { RDS_SETTLE_FIXED_ARGS = 3, RDS_STREAM_ARGS = 5, RDS_SETTLEMENT_ARGS = 3 };
 
@@ -155,6 +171,7 @@ enum {
     RDS_COMMIT_DOES_NOT_FIT /* the queue is too full for the commit's new jobs */
 };
 
-enum { RDS_MOVE_ARGS = 8 }; /* arguments per job in scripts/includes/moves.lua */
+/* Script arguments per job that is moved to wait for other limits (scripts/includes/moves.lua). */
+enum { RDS_MOVE_ARGS = 8 };
 
 #endif

@@ -2,9 +2,9 @@
  *
  * Connects child jobs with the job that has started them and waits for them, their parent.
  *
- * The children that a parent starts with one call form a batch. The code says "flow", the general
- * term for batches, chains and graphs. The batch's state and counters are in its summary, which is
- * stored in `home`, the parent's queue.
+ * A handler can start several children at once and wait for them all. That is a "call", and its
+ * children form a batch. Identifiers say "flow", the general term for batches, chains and graphs.
+ * The batch's state and counters are in its `summary`, a record in the parent's queue (`home`).
  *
  * Parent and batch communicate through the parent's attachments, the key-value pairs that are
  * stored with a job:
@@ -17,6 +17,10 @@
  *
  * A retried parent can reopen its batch. That increments the batch's "generation", which is part of
  * the keys of marker and report. A late report or withdrawal from before the retry is thus ignored.
+ *
+ * A `txn` is a transaction on the records of the home queue. It keeps its first error in
+ * txn->error, so most calls on it need no check. An `updater` (updater.h) advances the queue's
+ * flows within such a transaction, and calls the functions of steps 2 and 3.
  */
 #include "orchestration/flows/parent.h"
 
@@ -29,6 +33,9 @@
 
 enum { MAX_WATCH_MS = 3600 * 1000, REPORT_RETRY_MS = 1000 };
 
+/* ---- keys and encoding ----------------------------------------------------------------------- */
+
+/* Returns the attachment key of a batch's marker or report, depending on `key_type`. */
 jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice flow,
                                int64_t generation)
 {
@@ -38,6 +45,8 @@ jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice fl
     return jobq__step_key_make(out, key_type, name, generation);
 }
 
+/* Appends one child's entry in the report. Its outcome, a result or an error, is a jobq_step,
+ * because a child counts as a step of the parent's handler (jobqueue/steps.h). */
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome)
 {
     jobq__buf_addc(out, (char)outcome->state);
@@ -108,6 +117,7 @@ static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summ
     return rc < 0 ? rc : probe.result == JOBQ_EEXISTS;
 }
 
+/* Returns 1 if the parent is alive and still has the marker, 0 if not, or an error code. */
 int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq_batch found = {0};
@@ -121,8 +131,10 @@ int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flo
     return is_alive ? has_marker(store, home, summary) : 0;
 }
 
-/* Requests the withdrawal of a batch. `hard` also interrupts running children. All types of events
- * share the fields `index` and `count`, which here carry the last two arguments. */
+/* ---- withdrawing a batch --------------------------------------------------------------------- */
+
+/* Requests the withdrawal of a batch, by sending an event to its home queue. `hard` also interrupts
+ * running children. `index` and `count` are general fields, whose meaning depends on the type. */
 int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
                         bool hard)
 {
@@ -192,7 +204,8 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         return false;
     if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
         jobq__flow_withdraw(updater, flow);
-    else if (jobq__flow_is_stopped(&flow->summary)) /* a child was retried after the cancellation */
+    /* Repeat a cancellation of the batch, in case someone has retried a child since. */
+    else if (jobq__flow_is_stopped(&flow->summary))
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
     jobq__error_clear();
 
@@ -203,7 +216,10 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     return true;
 }
 
-/* ---- outcomes -------------------------------------------------------------------------------- */
+/* ---- saving the outcome of each child -------------------------------------------------------- */
+
+/* Values are built in the transaction's scratch buffer. jobq__txn_encoder empties and returns the
+ * buffer, jobq__txn_encoded copies its contents, and jobq__txn_sealed also adds a checksum. */
 
 /* Counts `n` bytes towards the size limit of the report. Returns false if they do not fit. */
 static bool reserve_bytes(jobq__flow_summary *summary, size_t n)
@@ -291,6 +307,9 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     jobq__batch_free(&found);
 }
 
+/* ---- reporting all outcomes to the parent ---------------------------------------------------- */
+
+/* Other flows can label their jobs, but children are identified only by their index. */
 static jobq_slice result_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     const jobq_slice no_label = {0};
@@ -298,8 +317,12 @@ static jobq_slice result_key(jobq__txn *txn, jobq_slice flow, int64_t index)
     return jobq__member_result_key(txn, flow, no_label, index);
 }
 
-/* Returns a child's encoded result, a placeholder word such as JOBQ__RESULT_OF_FAILED, or a NULL
- * slice if nothing is stored for the child. */
+/* Returns what is stored for a child, which is one of:
+ *
+ *     an encoded result       it is done
+ *     JOBQ__RESULT_OF_FAILED  it has failed, and read_failure has the cause
+ *     JOBQ__RESULT_OF_ERASED  its data was erased
+ *     a NULL slice            it has not ended, or was cancelled with the batch */
 static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     return jobq__member_result_get(txn, result_key(txn, flow, index));
@@ -310,6 +333,7 @@ static bool is_text(jobq_slice stored, const char *text)
     return jobq__slice_equal(stored, jobq__slice_text(text));
 }
 
+/* Reads what jobq__child_failure_store has saved. */
 static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -348,8 +372,8 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
                        .value = {result.body.p, result.body.n, result.format}};
 }
 
-/* Writes the report: the outcome of each of the summary->created children, and a checksum. The
- * records are prefetched to avoid a round trip per child. */
+/* Writes the report: the outcome of each child, and a checksum. summary->created is the number of
+ * children. Their records are prefetched to avoid a round trip per child. */
 void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
 {
     for (int64_t i = 0; i < summary->created; i++)
@@ -416,7 +440,7 @@ bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
         summary->is_reported = true;
         summary->is_withdrawn = false;
         updater->woken++;
-    } else if (rc == JOBQ_EBUSY && !updater->txn->error) {
+    } else if (rc == JOBQ_EBUSY && !updater->txn->error) { /* the parent's row is locked */
         jobq__error_clear();
         jobq__task_defer(updater, task, updater->txn->now_ms + JOBQ__LOCK_RETRY_MS);
     } else if (!updater->txn->error) {

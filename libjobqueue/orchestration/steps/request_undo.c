@@ -2,20 +2,18 @@
  *
  * Decides when a job must be undone instead of simply ending.
  *
- * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
- * "pending" from the step's start until the undo has succeeded, the job completes, or the handler
- * declares its steps final. Only a worker can run undos, so this module stores an undo request
- * among the job's attachments (key-value pairs that are stored with the job) and makes the job run
- * again. That happens in two places:
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
+ * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
+ * succeeded, the job completes, or the handler declares its steps final. If the job is cancelled
+ * meanwhile, it must not end before the refund is made.
  *
- * - When the job is cancelled. It is then stopped if it is running, woken if it is delayed, and
- *   retried if it is dead.
- * - When a worker is about to store a final outcome (the "disposition"). If the handler gave up or
- *   was cancelled, the outcome becomes a retry. Otherwise the job is kept as dead, so that the user
- *   can retry or cancel it.
+ * Only a worker can run undos. This module therefore stores an "undo request" among the job's
+ * attachments (key-value pairs that are stored with the job), and makes the job run again. The
+ * file has a section for each occasion, with the helpers before their entry point:
  *
- * A handler "gives up" if it fails the job itself, or does not catch the failure of a step. A
- * `hard` cancellation interrupts a running handler instead of only setting a flag.
+ * - jobq__cancel_by_undoing, when someone cancels the job. It is then stopped if it is running,
+ *   woken if it is delayed, and retried if it is dead.
+ * - jobq__undos_review, when a worker is about to record that the job is done or dead.
  */
 #include "orchestration/steps/request_undo.h"
 
@@ -28,15 +26,19 @@
 /* ---- cancellations --------------------------------------------------------------------------- */
 
 /* Prepares a store call on the job's attachments, whose reply is allocated in `memory`. With
- * `no_wait`, the call fails instead of waiting if the job is locked. */
+ * `no_wait`, the call fails instead of waiting if the job is locked.
+ *
+ * Store calls have two results. They return an error if the store itself fails, and set a `result`
+ * in their parameters for the job, such as JOBQ_ENOTFOUND. */
 static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, jobq_batch *memory)
 {
     return (jobq_attachments){
         .queue = job->queue, .id = job->id, .no_wait = no_wait, .out = memory};
 }
 
-/* Retries the job only if its fence (its delivery number) is unchanged. If a worker has undone it
- * since it was read, a retry would run it again from the beginning. */
+/* Retries the job, unless it has run since it was read. A worker may have undone it in that run,
+ * and a retry would then start it from the beginning. The store detects this by the job's `fence`,
+ * a number that increases with each delivery. */
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
 {
     int result = 0;
@@ -77,8 +79,8 @@ static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_
 }
 
 /* Brings about a new run of the job, which will read the stored undo request. A running job is
- * stopped like any cancelled job, and a delayed one is woken. Returns a negative error code on
- * failure. */
+ * stopped like any cancelled job, and a delayed one is woken. `hard` interrupts a running handler
+ * instead of only setting a flag. Returns a negative error code on failure. */
 static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool hard, bool no_wait,
                             jobq_batch *memory)
 {
@@ -127,8 +129,8 @@ static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job,
     return call.result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
 }
 
-/* Returns JOBQ__UNDO_* or an error code. A job without pending undos is left alone, with the result
- * JOBQ__UNDO_NOT_NEEDED (0). */
+/* Cancels a job that has pending undos, by making a worker run them. Returns JOBQ__UNDO_* or an
+ * error code. Any other job is left alone, with the result JOBQ__UNDO_NOT_NEEDED (0). */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait)
 {
     jobq_batch batch = {0};
@@ -185,7 +187,14 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
     return undos.pending > 0 ? JOBQ__UNDO_REQUESTED : JOBQ__UNDO_NOT_NEEDED;
 }
 
-/* ---- the end of a delivery ------------------------------------------------------------------- */
+/* ---- when a run ends ------------------------------------------------------------------------- */
+
+/* After a run, the worker decides what to store for the job: its `disposition`. `review` describes
+ * that run. If the job would end with pending undos, the disposition is changed:
+ *
+ * - If the job was cancelled, or its handler "gave up", it is retried to run the undos. A handler
+ *   gives up by calling fail(), or by not catching the failure of a step.
+ * - Otherwise it is kept as a dead job, and the user chooses whether to retry or cancel it. */
 
 /* Whether a job that is about to end with pending undos must run them now. A job `is_skipped` if
  * its chain, batch or graph was cancelled. */
@@ -232,6 +241,7 @@ static int continue_with_undos(jobq__store *store, jobq_attachments *call,
     jobq_cancel_params withdrawal = {.id = call->id, .only_reserved = true, .withdraws = true};
     int rc = store_request(store, call, review, reason);
 
+    /* JOBQ_ELEASE means that this worker has lost the job, and so must not change it. */
     if (rc == 0 && call->result != JOBQ_ELEASE && reason == JOBQ__REASON_CANCELLED)
         rc = jobq__store_cancel(store, &withdrawal);
     if (rc < 0)
@@ -241,7 +251,7 @@ static int continue_with_undos(jobq__store *store, jobq_attachments *call,
                                        .counters = disposition->counters,
                                        .begins_undos = true};
     jobq__retry_reset_counters(&disposition->counters);
-    disposition->counters.suspensions++; /* this run does not use up a try */
+    disposition->counters.suspensions++; /* count the run as suspended, which uses up no try */
     return 0;
 }
 
@@ -297,7 +307,7 @@ static int undo_or_keep_as_dead(jobq__store *store, jobq_attachments *call,
     return 0;
 }
 
-/* A worker calls this before it stores a final outcome. `review` describes the finished run. */
+/* Reads the job's attachments, and changes the disposition if they include pending undos. */
 int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                        jobq__disposition *disposition)
 {

@@ -1,38 +1,53 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events `looping` (before each job, and periodically while idle) and `idle` (when the process
- * runs out of jobs), and the backoff after a listener has failed. loop_events.c explains the rules.
+ * Events that the application can listen to in a process that runs handlers:
  *
- * The functions with event_out fill `event` and return JOBQ_STEP_EVENT, which makes the language
- * binding call the listeners. They return 0 if no event is due.
+ *     child.started  when the process starts
+ *     looping        before each job, and periodically while idle. As in Laravel, a listener can
+ *                    veto new jobs, for example in maintenance mode.
+ *     idle           when the process runs out of jobs
+ *
+ * A listener of the first two may fail, for example because the application's database is down. The
+ * process then backs off: it starts no job, and emits the event again after a delay. The failure
+ * also begins an "outage", in which the whole worker reports that it is not ready.
+ *
+ * The library does not call listeners itself. The PHP or Python binding asks it in a loop for the
+ * next "step", which is a job to run or an event to pass to the listeners.
  */
 #ifndef JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 #define JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 
 #include <jobqueue/sys/worker.h>
 
+/* The state of one process (worker->loop). */
 typedef struct {
+    /* Which event to emit next. */
     bool wants_looping, wants_idle; /* the event has a listener */
-    bool looping_emitted;           /* `looping` was emitted since the last job or sleep */
-    bool vetoed;           /* a `looping` listener has called jobq_worker_veto: start no job */
-    bool idle_emitted;     /* since the last job */
-    int64_t next_event_ms; /* when the next periodic `looping` event is due */
-    bool started;          /* the `child.started` listeners have succeeded */
-    bool in_job;           /* a job has started since the last event */
-    bool failed;           /* backing off until next_event_ms; implies `vetoed` */
-    bool has_succeeded;    /* the `looping` listeners have succeeded at least once */
-    int64_t failures;      /* consecutive failures of listeners */
-    /* When `looping` was last emitted. jobq__loop_end_step resets it to 0 after a success. */
-    int64_t listeners_ran_ms;
+    bool looping_emitted;           /* since the last job or sleep */
+    bool vetoed;                    /* start no job, because a listener has refused or failed */
+    bool idle_emitted;              /* since the last job */
+    int64_t next_event_ms; /* when the next periodic `looping` is due, or the backoff ends */
+
+    /* Whether the listeners work. */
+    bool started; /* the `child.started` listeners have succeeded */
+    bool in_job;  /* a failure that is reported now comes from a job, and not from a listener */
+    bool failed;  /* the process is backing off */
+    bool has_succeeded;       /* the `looping` listeners have succeeded at least once */
+    int64_t failures;         /* consecutive failures, which lengthen the backoff */
+    int64_t listeners_ran_ms; /* when `looping` was emitted; 0 once its listeners have succeeded */
 } jobq__loop;
 
+/* Whether a `child.started` listener has failed, so that jobq__loop_retry_start is needed. */
 static inline bool jobq__loop_start_failed(const jobq__loop *loop)
 {
     return loop->failed && !loop->started;
 }
 
-/* Notes that the application listens to `event`. Other events than these two are ignored. */
-void jobq__loop_listen(jobq_worker *worker, const char *event);
+/* ---- emitting events ------------------------------------------------------------------------- */
+
+/* If its event is due, each of these functions fills `event`, points *event_out at it and returns
+ * JOBQ_STEP_EVENT for the binding. Otherwise it returns 0. */
+
 /* Emits `looping`, unless it has already been emitted for the next job. */
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out);
@@ -41,18 +56,27 @@ int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out);
 /* Emits `idle`, at most once between two jobs. */
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
-void jobq__loop_job_started(jobq_worker *worker); /* call when a job starts */
-/* Limits wait_ms to the time until the next `looping` event. */
-int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms);
-/* Call when the binding asks for the next job or event. If listeners have run without failing since
- * the last call, this resets the backoff and may end the outage. */
-void jobq__loop_end_step(jobq_worker *worker);
 /* Emits `child.started` again, once the backoff after its failure is over. */
 int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
-/* Begins an outage: a period in which the application cannot run jobs, and the worker reports that
- * it is not ready. Returns false if one has begun already. */
+
+/* ---- tracking when events are due ------------------------------------------------------------ */
+
+/* Call when the application adds a listener. Only "looping" and "idle" have an effect. */
+void jobq__loop_listen(jobq_worker *worker, const char *event);
+/* Call when a job starts, so that `looping` and `idle` can be emitted again after it. */
+void jobq__loop_job_started(jobq_worker *worker);
+/* Returns how long the process may sleep: wait_ms, or less if an event is due sooner. */
+int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms);
+
+/* ---- outages --------------------------------------------------------------------------------- */
+
+/* Begins an outage. Returns false if one of the worker's processes has begun one already. */
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause);
-/* Whether the worker is meant to end by itself, and so must not wait for an outage to end. */
+/* Call when the binding asks for the next step. If listeners have run without failing since the
+ * last call, this resets the backoff and may end the outage. */
+void jobq__loop_end_step(jobq_worker *worker);
+/* Whether the worker is meant to end by itself, as with --once or --stop-when-empty. Such a worker
+ * exits after repeated failures, instead of waiting for the outage to end. */
 bool jobq__loop_is_finite(const jobq_worker *worker);
 
 #endif

@@ -8,22 +8,31 @@
 
 #include "worker/ipc/control_block.h"
 
+/* Where to send notifications, and what has been sent. */
 typedef struct {
-    const char *socket;   /* $NOTIFY_SOCKET; NULL = disabled */
-    int64_t watchdog_ms;  /* keep-alive interval; 0 = disabled */
-    int64_t alive_at_ms;  /* next keep-alive */
-    bool ready, stopping; /* already sent */
+    const char *socket;  /* $NOTIFY_SOCKET; NULL if systemd expects no notifications */
+    int64_t watchdog_ms; /* half of the unit's WatchdogSec; 0 without a watchdog */
+    int64_t alive_at_ms; /* when to send WATCHDOG=1 */
+    bool ready, stopping;
 } jobq__notifier;
 
+/* The worker's current state, which decides what is sent. */
 typedef struct {
-    bool registered, stopping; /* registered: the worker has reached the store */
-    bool hung;                 /* withholds the keep-alives */
+    /* READY=1 is sent once the worker has registered in the store, and STOPPING=1 when it stops. */
+    bool registered, stopping;
+    /* A hung worker sends no keep-alives, so that systemd's watchdog ends it. */
+    bool hung;
 } jobq__service_state;
 
+/* Initialises the notifier from systemd's environment variables. Sends nothing. */
 void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms);
-/* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
+
+/* Sends the notifications that are due. Returns when to call it again for the next keep-alive, or
+ * INT64_MAX if none is planned. */
 int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms);
-/* The same, with the state from the worker's shared memory. */
+
+/* Calls jobq__notify_report with the state from `control_block`, the memory that the worker's
+ * processes share. It never reports the worker as hung. */
 int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms);
 

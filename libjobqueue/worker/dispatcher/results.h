@@ -1,20 +1,37 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of the dispatcher (the process that makes a pool's store calls) that reads results from
- * the children and handles their deaths. A dead child's results are read first. The crash is then
- * attributed to the jobs that were running, and unstarted jobs are reassigned. Space in a child's
- * result ring buffer is freed only after the results in it are stored.
+ * Finds out how a worker's jobs have ended, even if one of its processes dies.
+ *
+ * A worker has three kinds of process. The children run the handlers, and write their results to
+ * ring buffers in shared memory. The dispatcher fetches jobs and stores the results. The master
+ * starts the others and notices when they exit. These functions run in the dispatcher.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_RESULTS_H
 #define JOBQ_WORKER_DISPATCHER_RESULTS_H
 
 #include "worker/scheduler/state.h"
 
+/* ---- in each iteration of the dispatcher's loop ---------------------------------------------- */
+
+/* Reads the children's new results, and queues them to be written to the store. */
 void jobq__results_read(jobq__scheduler *scheduler);
-void jobq__results_release(jobq__scheduler *scheduler); /* frees ring space of stored results */
+
+/* Cleans up after each child that is marked as dead: reads its last results, ends the jobs that it
+ * was running (as crashed or timed out, for example), and takes its unstarted jobs back. */
 void jobq__results_handle_deaths(jobq__scheduler *scheduler);
-void jobq__results_recover(jobq__scheduler *scheduler); /* recovers a dead dispatcher's jobs */
-/* Detects dead children after the master has died. */
+
+/* Frees the ring buffer space of each child whose results are all stored. Results stay there until
+ * then, so that they survive a crash of the dispatcher. */
+void jobq__results_release(jobq__scheduler *scheduler);
+
+/* ---- after the dispatcher or the master has died --------------------------------------------- */
+
+/* Call once in a dispatcher that replaces a dead one, to take over its jobs. Results are read
+ * again, running jobs continue, and unstarted jobs return to the store. */
+void jobq__results_recover(jobq__scheduler *scheduler);
+
+/* Marks the children that have exited as dead. The master normally does that, so call this in each
+ * iteration once the master is gone. */
 void jobq__results_detect_deaths(jobq__scheduler *scheduler);
 
 #endif

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the dispatcher (the process that fetches a pool's jobs): assigns reserved jobs to children in
- * the order in which they were fetched, takes unstarted jobs back from a child that is slow or
- * unavailable, and enforces the prefetch timeout (see prefetch.h).
+ * Distributes jobs from a worker's dispatcher, the process that fetches them, to the child
+ * processes that run them.
+ *
+ * A fetched job waits in the dispatcher's list of prefetched jobs until it is assigned (sent) to a
+ * child. It may wait there too, behind a running job. Until it starts, the dispatcher can "revoke"
+ * it: take it back into that list, for example to give it to an idle child.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ASSIGN_H
 #define JOBQ_WORKER_SCHEDULER_ASSIGN_H
@@ -10,13 +13,17 @@
 #include "worker/scheduler/children.h"
 #include "worker/scheduler/state.h"
 
-/* Runs in each iteration of the dispatcher's loop. */
+/* Call in each iteration of the dispatcher's loop. Revokes jobs from slow or unavailable children,
+ * and assigns the prefetched jobs in order. If a job has waited too long (prefetch.h), the waiting
+ * jobs return to the store, so that other workers can run them. */
 void jobq__assign_jobs(jobq__scheduler *scheduler);
-/* These two functions move the jobs that have not started back to the prefetched jobs. */
+
+/* These revoke the unstarted jobs of all children, or of one. */
 void jobq__assign_revoke_all(jobq__scheduler *scheduler);
 void jobq__assign_revoke_child(jobq__scheduler *scheduler, jobq__child_state *child);
-/* Undoes assignments that a previous, crashed dispatcher had already revoked or had not yet
- * published. */
+
+/* A dispatcher that crashes while it sends or revokes a job can leave the job listed as assigned,
+ * although the child will never run it. The next dispatcher calls this to take such jobs back. */
 void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child);
 
 #endif

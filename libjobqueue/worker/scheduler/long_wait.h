@@ -1,31 +1,40 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports queues whose next job has waited for longer than the option `long_wait`. Each
- * worker checks its own queues. A key in the store holds the time of a queue's last report,
- * so that only one worker makes the next.
+ * Logs a warning and emits the event queue.long_wait when a queue's next job has waited for a
+ * worker for longer than the option `long_wait`. Each worker checks its own queues. The store keeps
+ * the time of a queue's last report, so that several workers do not report the same wait.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_LONG_WAIT_H
 #define JOBQ_WORKER_SCHEDULER_LONG_WAIT_H
 
 #include "worker/scheduler/state.h"
 
-/* All times are monotonic. */
+/* What is needed to ignore waits that are intended. All times in this file are monotonic. */
 typedef struct {
-    int64_t quiet_until_ms;    /* no reports until `long_wait` after the last pause */
-    int64_t runnable_since_ms; /* since when a limit has had room for waiting jobs, or 0 */
+    /* A queue that was paused has old jobs. They get until this time to start, without a report. */
+    int64_t quiet_until_ms;
+    /* A job that a rate or concurrency limit holds back is not waiting for a worker. Its wait counts
+     * from this time, since which the limit has had room but the worker has not. Otherwise 0. */
+    int64_t runnable_since_ms;
 } jobq__watched_queue;
 
 typedef struct jobq__long_wait {
-    jobq__watched_queue *queues;  /* parallel to scheduler->queues */
-    int64_t checked_ms;           /* when the latest pass over the queues began */
-    size_t unchecked;             /* the number of queues that it has not reached */
-    int64_t undelivered_since_ms; /* an event has been waiting for a child since then, or 0 */
+    jobq__watched_queue *queues; /* one for each of scheduler->queues */
+
+    /* A pass checks all queues, but only a few in each tick, so that it does not hold up jobs. */
+    int64_t checked_ms;
+    size_t unchecked; /* 0 between passes */
+
+    /* Listeners run in the worker's child processes, which may all be busy. This is since when an
+     * event has waited for a free child, or 0. After a second, a spare child is started for it. */
+    int64_t undelivered_since_ms;
 } jobq__long_wait;
 
+/* Sets up scheduler->long_wait. Returns 0 or JOBQ_ENOMEM. */
 int jobq__long_wait_init(jobq__scheduler *scheduler);
 void jobq__long_wait_free(jobq__scheduler *scheduler);
-/* Call in each iteration of the scheduler's loop. Makes store calls only when a check is due, and
- * only for a few queues. */
+
+/* Call in each iteration of the scheduler's loop. Continues the pass, or starts one if it is due. */
 void jobq__long_wait_tick(jobq__scheduler *scheduler);
 
 #endif

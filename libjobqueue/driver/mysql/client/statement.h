@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * A prepared statement and its result. statement.c prepares and executes it; rows.c reads the rows.
+ *
+ * A mysql_call (client.h) has a query and its arguments. One query can need several prepared
+ * statements, because two constructs expand to a variable number of placeholders:
+ *
+ *     a list argument     IN (:ids)         becomes  IN (?,?,?,?)    if list_length is 4
+ *     a repeated section  VALUES [(:ids),]  becomes  VALUES (?),(?)  if repeat is 2
  */
 #ifndef JOBQ_DRIVER_MYSQL_STATEMENT_H
 #define JOBQ_DRIVER_MYSQL_STATEMENT_H
@@ -23,17 +29,26 @@ typedef struct {
 struct mysql_statement {
     jobq__sql_rows rows;   /* first, so that a result can be cast to its statement */
     mysql_statement *next; /* in the connection's cache */
-    const char *sql;       /* sql, list_length, repeat and no_wait form the cache key */
-    size_t list_length;    /* the number of placeholders for each list argument */
-    size_t repeat;         /* the number of copies of the query's [repeated section] */
-    bool no_wait;          /* the statement fails instead of waiting for a row lock */
+
+    /* The cache key. */
+    const char *sql;
+    size_t list_length;
+    size_t repeat;
+    bool no_wait; /* the statement fails instead of waiting for a row lock */
+
     MYSQL_STMT *stmt;
+
+    /* The parameters. Both arrays have an element for each placeholder. */
     mysql_placeholder *placeholders;
     MYSQL_BIND *param_binds;
     size_t param_count;
-    jobq__buf bulk_arrays; /* the arguments of an execution for many rows (bulk.c) */
-    bool was_bulk;         /* the last execution was a bulk execution */
-    bool has_result;       /* a buffered result has not been freed yet */
+
+    /* In a bulk execution, MariaDB runs the statement for many rows of arguments in one request. */
+    jobq__buf bulk_arrays; /* the memory for those arguments */
+    bool was_bulk;         /* the last execution was of this kind */
+
+    /* The result. */
+    bool has_result; /* its rows are buffered, and have not been freed yet */
     mysql_column *columns;
     MYSQL_BIND *column_binds;
     unsigned int column_count, columns_allocated;
@@ -41,9 +56,11 @@ struct mysql_statement {
 
 /* Prepares the query unless it is cached, and executes it. Sets *out only on success. */
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
+/* Binds the call's rows of arguments for a bulk execution (bulk.c). */
 int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call);
 /* Binds the columns of the current result, if it has any. */
 int jobq__mysql_bind_columns(mysql_statement *statement);
+/* Frees the buffered rows, if any. The statement stays prepared. */
 void jobq__mysql_free_result(mysql_statement *statement);
 
 #endif

@@ -12,18 +12,23 @@
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
---   ARGV[2]    1 to return when maintenance is next due
+--   ARGV[2]    1 to ask for the next due time (see below)
 --   ARGV[3]    number of streams
 --   ARGV[4..]  for each stream:
---                priority, lowest entry id, highest entry id, number of settlements, number of
---                jobs that must be read; and then for each settlement:
---                  entry id, delivery count * RDS_OP_RANGE + operation, the operation's data
+--                priority
+--                lowest and highest entry id of its settlements
+--                number of settlements
+--                how many of them need the contents of their stream entry
+--                for each settlement:
+--                  entry id
+--                  delivery count * RDS_OP_RANGE + operation (two numbers in one argument)
+--                  the operation's data
 --   then       for each failure hook (a new job that runs the `failed` callback of a dead job):
 --                index of the dead job's settlement (from 0), the new job (includes/push_item.lua)
 --
 -- Returns a flat list:
 --   - the current time
---   - when maintenance is next due (0: never, or not requested)
+--   - when a delayed job next becomes due or a finished one expires (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
 -- The operations (RDS_OP_* in ../constants.h) are:
@@ -63,9 +68,11 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
+-- ---- arguments, and reading the streams ---------------------------------------------------------
+
 -- The data of RETAIN*, RETRY, AWAIT, MARK_DEAD, BLOCK and REQUEUE*, as settle.c writes it:
 --   i8         the operand, a number whose meaning depends on the operation (see apply_changes)
---   c64        the job's eight counters (includes/metadata.lua)
+--   c64        the job's counters of failures, crashes and so on (includes/metadata.lua)
 --   4 x BI4c0  error, history entry, result and group, each as: 1 if present, length, bytes
 local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
 -- A revision follows the changes if a framework gives the retry a new payload. It has the priority,
@@ -128,8 +135,10 @@ local function load_job_if_needed(settlement, stream, fields)
     return true
 end
 
--- Step 1: validate the settlements and collect the writes, so that they can be batched. Every job
--- passes through this loop, so it creates no table and calls no function for an ordinary one.
+-- ---- step 1: validate and classify the settlements ----------------------------------------------
+
+-- This step only collects the writes, so that they can be batched. Every job passes through its
+-- loop, which therefore creates no table and calls no function for an ordinary one.
 
 local reply = {current_time(), 0} -- final_reply() fills in the due time
 local settlement_index, is_rejected = 0, {} -- the index runs across all streams
@@ -166,17 +175,17 @@ for _ = 1, stream_count do
             delivery_count = (count_and_op - op) / RDS_OP_RANGE
         end
 
-        -- The worker still holds the job if the entry is pending for it with the same delivery
-        -- count. Simple deletions, whose data is the job id, go to step 2 and all else to step 3.
+        -- If the worker's lease expired, the job may have been delivered again, even to the same
+        -- worker. The entry must therefore still be pending with the same delivery count.
         local is_valid, id = delivery_counts[entry_id] == delivery_count, nil
         if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
-            id = data
+            id = data -- the caller sends the job id, so step 2 need not read the entry
             deleted_ids[#deleted_ids + 1] = id
             if op == RDS_OP_DELETE_WITH_DETAIL then
                 ids_with_details[#ids_with_details + 1] = id
                 append_detail_fields(stale_details, id)
             end
-        elseif is_valid then
+        elseif is_valid then -- every other operation is left to step 3
             local settlement = {
                 op = op, data = data, priority = priority, entry_id = entry_id,
                 delivery_count = delivery_count,
@@ -197,19 +206,21 @@ for _ = 1, stream_count do
             may_have_delivery_data = true -- step 3 will write to :delivery
         elseif op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then -- the entry stays
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
-        elseif op ~= RDS_OP_RELEASE_KEY then -- the job leaves the stream
+        elseif op ~= RDS_OP_RELEASE_KEY then -- done, dead, retried or blocked: the entry is deleted
             delivery_counts[entry_id] = nil
             entry_ids[#entry_ids + 1] = entry_id
-            -- Step 2 looks for attachments, except after RETAIN, which keeps them. DELETE_PLAIN
-            -- skips the check if :attached is empty. Other jobs are checked even then, in case the
-            -- index was lost: they may have a custom id such as "order-7", and the next job with
-            -- the same id would inherit the saved steps.
+
+            -- Have step 2 look for attachments, unless they are kept (RETAIN). An empty :attached
+            -- is trusted only for DELETE_PLAIN. Other jobs may have a custom id such as "order-7",
+            -- and if that index was lost, the next "order-7" would inherit the saved steps.
             if op ~= RDS_OP_RETAIN and (any_has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
                 attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
             end
             if may_have_delivery_data then
                 append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
             end
+
+            -- Clients that wait for a result are told only if the job will not run again.
             if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and op ~= RDS_OP_BLOCK then
                 jobs_to_notify[#jobs_to_notify + 1] = {priority .. ':' .. entry_id, id}
             end
@@ -225,7 +236,7 @@ end
 -- From here on, next_arg stays at the first failure hook.
 local has_failure_hooks = ARGV[next_arg] ~= nil
 
--- Step 2: delete the stream entries, and the completed jobs that need nothing else.
+-- ---- step 2: delete the stream entries, and the ordinary completed jobs -------------------------
 
 for _, deletion in ipairs(deletions) do
     call('XACK', deletion.stream, GROUP, unpack(deletion.entry_ids))
@@ -270,12 +281,18 @@ if #complex_settlements == 0 and
     return final_reply()
 end
 
--- Step 3: apply the complex settlements. Most writes are collected, and made at the end.
+-- ---- step 3: apply the complex settlements ------------------------------------------------------
+
+-- Helpers come first, then a function for each outcome, and then the loop that calls them. Most
+-- writes are collected, and made at the end.
 --
 -- This step must also keep limits up to date. Suppose that the jobs of the group "customer:7" may
--- run only two at a time. A job that has one of the two slots has nonzero `admission` flags. When
--- the job ends, journal_change(queue, job, old admission, 0) appends an entry to the journal, the
--- queue's event log. A worker reads the entry later, and gives the slot to the next blocked job.
+-- run only two at a time. A job that has one of the two slots has nonzero `admission` flags, so
+--
+--   journal_change(queue, job, admission, 0)
+--
+-- means "the job gives up its slot, if it has one". The call appends the old and new flags to the
+-- journal, the queue's event log. A worker reads that later, and gives the slot to a blocked job.
 -- Batches and chains learn from the same journal that one of their jobs has ended.
 
 local now, has_requeued = reply[1], false
@@ -310,7 +327,8 @@ local function current_cancel_request(settlement)
 end
 
 -- Writes to the journal that a job is done or dead, if it counts against a limit or belongs to a
--- batch or chain (RDS_JOURNALED). Also releases the job's unique key.
+-- batch or chain (RDS_JOURNALED). Also releases the job's unique key. `reason` says why a job is
+-- dead, and is 0 for a done job.
 local function report_end_and_release_key(settlement, event, reason, result)
     local job, admission = settlement.job, current_admission(settlement)
     local flags = flags_of(job) or 0
@@ -364,8 +382,10 @@ local function take_delivery_state(settlement)
     return meta
 end
 
+-- ---- step 3: a function for each outcome --------------------------------------------------------
+
 -- Deletes a completed job that needs more cleanup than step 2 does. The settlement's data is '='
--- followed by the result, or ''.
+-- followed by the result, or '' if there is no result.
 local function delete_completed(settlement)
     report_end_and_release_key(settlement, JOBQ_JOB_EVENT_DONE, 0,
         settlement.data ~= '' and settlement.data:sub(2))
@@ -454,6 +474,7 @@ local function block(settlement, meta, group)
     add_undelayed(settlement, encode_meta(meta, cancel), admission)
 end
 
+-- Stores a job that has failed for good. If it was asked to cancel, it counts as cancelled.
 local function mark_dead(settlement, meta, reason, retention_ms)
     reason = current_cancel_request(settlement) > 0 and JOBQ_REASON_CANCELLED or reason
     report_end_and_release_key(settlement, JOBQ_JOB_EVENT_DEAD, reason)
@@ -463,7 +484,7 @@ end
 
 -- Stores a job in its new state. The operand, with all times in milliseconds, is:
 --   RETRY      the delay
---   AWAIT      the timeout, which is skipped if the awaited signal has already arrived
+--   AWAIT      the timeout
 --   MARK_DEAD  the retention * RDS_REASON_RANGE + the reason
 --   RETAIN*    the retention
 local function apply_changes(settlement)
@@ -479,6 +500,7 @@ local function apply_changes(settlement)
     if op == RDS_OP_RETRY then
         retry(settlement, meta, operand, revision)
     elseif op == RDS_OP_AWAIT then
+        -- awaited_key() is nil if the signal has already arrived, and the job then runs at once.
         retry(settlement, meta, awaited_key(queue, id) and operand or 0, revision)
     elseif op == RDS_OP_MARK_DEAD then
         local retention_ms = math.floor(operand / RDS_REASON_RANGE)
@@ -489,6 +511,8 @@ local function apply_changes(settlement)
         retain(settlement, meta, operand, result)
     end
 end
+
+-- ---- step 3: the loop over the settlements ------------------------------------------------------
 
 for i = 1, #complex_settlements do
     local settlement = complex_settlements[i]
@@ -516,7 +540,8 @@ for i = 1, #complex_settlements do
     end
 end
 
--- Write what step 3 has collected.
+-- ---- step 3: write what was collected, and notify others ----------------------------------------
+
 if #history_fields > 0 then
     local histories = call('HMGET', queue .. ':detail', unpack(history_fields))
     for i = 1, #history_fields do
@@ -530,7 +555,7 @@ call_in_chunks('HDEL', queue .. ':detail', obsolete_histories)
 store_records(queue, records)
 update_retrying(queue, retried_meta_by_id)
 if #undelayed_jobs > 0 then
-    promote_earlier_jobs(queue)
+    promote_earlier_jobs(queue) -- delayed jobs that are already due must enter the streams first
     make_ready_or_block(queue, undelayed_jobs)
 end
 if #completed_ids > 0 then
@@ -549,6 +574,8 @@ end
 for _, location_and_id in ipairs(jobs_to_notify) do
     notify_finished(queue, unpack(location_and_id))
 end
+
+-- Push each failure hook, unless the settlement of its dead job was rejected.
 for hook_job_arg = next_arg, #ARGV, 1 + RDS_ITEM_ARGS do
     if not is_rejected[tonumber(ARGV[hook_job_arg])] then
         store_failure_hook(hook_job_arg + 1)

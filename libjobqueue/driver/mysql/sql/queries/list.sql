@@ -2,37 +2,39 @@
 --
 -- Looks up a job by id, and lists the jobs of one state a page at a time (list.c).
 --
--- Listings use keyset pagination. Each job has a sort key (rank, time, seq), whose unused parts are
--- 0. The parameters :after_*, the "cursor", are the key of the previous page's last job. A derived
--- table `page` finds the next keys in an index, and only then are the jobs' rows read.
+-- The file has three parts: the columns of a job, the lookup, and the listings.
 --
 -- {UPPER_CASE} is a constant, and {lower_case} inserts a fragment of this file or common.sql. These
 -- columns decide what is listed (../schema.sql describes all):
 --
 --     seq              the primary key
 --     state_or_worker  a STATE_* constant, or the key of the worker that has reserved the job
---     rank             1, 3, ... 19 for the priorities 9 to 0; one less for a job that has passed
---                      its rate or concurrency limit, which a delayed job never has
---     block_key        empty unless the job is "blocked", that is, waits for such a limit
+--     block_key        empty unless the job is "blocked": it waits for a rate or concurrency limit
+--     rank             the priority as a sort key: 1, 3, ... 19 for the priorities 9 to 0. A job
+--                      that a limit has let through goes first, with the even number below.
 --
 -- Most listings use the index jobqueue_job_state: (state_or_worker, queue, block_key, rank,
 -- available_at, seq). The fragment in_queue fixes its second and third column.
 
+-- ---- the columns of a job -----------------------------------------------------------------------
+
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
--- are reported as ready, even before maintenance has moved them. The first CASE is when a finished
--- job expires. The second is whether the job owns its unique key or waits for it. The comparison
--- after it is whether a blocked job goes ahead of its group (see cursor_block_key).
+-- are reported as ready, even before maintenance has moved them.
 j.queue,
-IF(w.worker IS NULL, {unreserved_state}, {RESERVED}),
+IF(w.worker IS NULL, {unreserved_state}, {RESERVED}), -- the state; `w` is from join_live_worker
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
 {header}, {body}, {error}, {history}, {result},
+-- When a finished job will be deleted.
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
                        WHEN {STATE_DEAD} THEN j.keep_until END,
 j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
-CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER} WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR}
-END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_bytes}
+-- Whether the job owns its unique key, or is the "successor" that waits for it.
+CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER}
+                 WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR} END,
+j.block_key = j.group_name, -- whether it goes ahead of its group (see "blocked jobs" below)
+j.has_attachments, j.awaited, j.seq, {omitted_bytes}
 
 -- fragment: columns_without_large
 -- Leaves out a large body or result, and reports the size of the omitted body.
@@ -44,6 +46,8 @@ END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_b
 -- `w` is NULL unless a worker with a valid lease has reserved the job. lease_expiry uses
 -- :server_start, because every worker gets time to reconnect after the server restarts.
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
+
+-- ---- looking up one job -------------------------------------------------------------------------
 
 -- name: job_find
 -- params: server_start, id, queue
@@ -57,7 +61,17 @@ SELECT {columns_without_large}
 FROM jobqueue_job j {join_live_worker}
 WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 
--- A listing is one of the page_select* clauses, followed by one of the page_from_* clauses.
+-- ---- the parts of every listing -----------------------------------------------------------------
+
+-- list.c builds a listing from a page_select* clause and the page_from_* clause of a state:
+--
+--     SELECT <job columns>, <sort key>
+--     FROM (<the next :limit sort keys, from an index>) page JOIN <the rows of those jobs>
+--
+-- This is keyset pagination. The sort key is (sort_rank, sort_time, sort_seq), with 0 for a part
+-- that a listing does not sort by. The "cursor" (:after_rank, :after_time, :after_seq) is the key
+-- of the previous page's last job.
+--
 -- list.c passes parameters by position, so a clause may declare some that it does not use.
 
 -- name: page_select
@@ -85,6 +99,8 @@ ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
 -- Ends a WHERE clause, and selects the next page in the order in which workers would get the jobs.
 (`rank` > :after_rank OR (`rank` = :after_rank AND {is_after_cursor}))
 ORDER BY `rank`, available_at, seq LIMIT :limit
+
+-- ---- ready and delayed jobs ---------------------------------------------------------------------
 
 -- name: page_from_ready
 -- Four kinds of job count as ready: ready jobs, those rescued from a dead worker, delayed jobs that
@@ -138,16 +154,20 @@ FROM (
      ORDER BY available_at, seq LIMIT :limit)
 ) page {join_page_jobs};
 
--- fragment: cursor_block_key
--- Blocked jobs are sorted by block_key first. In the group "acme" (a tenant, for example), it has
--- two possible values. The cursor has only the group's name, so its rank tells them apart. RANKS is
--- greater than any real rank.
+-- ---- blocked jobs -------------------------------------------------------------------------------
+
+-- Blocked jobs are listed by group, such as the tenant "acme". Some go ahead of the rest of their
+-- group, for example a retry in a group that must run in order. block_key gives that order.
+--
+-- The cursor has the group's name (:after_group), but no field for "goes ahead". That is encoded in
+-- its rank, with the constant RANKS, which is greater than any real rank:
 --
 --     job                      block_key               :after_group  :after_rank
 --     goes ahead of its group  "acme"                  "acme"        rank
 --     any other                "acme" and a zero byte  "acme"        rank + RANKS
---
--- This fragment recovers the block_key, and :after_rank % RANKS recovers the rank.
+
+-- fragment: cursor_block_key
+-- The block_key of the cursor's job. Its real rank is :after_rank % RANKS.
 CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
 
 -- fragment: page_from_blocked(condition)
@@ -178,6 +198,8 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 -- params: after_group, group
 {page_from_blocked(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};
 
+-- ---- reserved, retrying and done jobs -----------------------------------------------------------
+
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
@@ -204,12 +226,14 @@ FROM (
     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DONE} AND {next_in_delivery_order}
 ) page {join_page_jobs};
 
+-- ---- dead jobs, which have failed for good or were cancelled ------------------------------------
+
 -- fragment: dead(index, condition, time)
 -- Selects a page of dead jobs. `time` is the column by which `index` sorts dead jobs. The sort key
 -- is negated to list the newest job first.
 --
--- The IN list has the three values of :reason that select a job: 0, which means all jobs; the job's
--- own reason; and REASON_ANY_FAILURE, unless the job was cancelled.
+-- The filter :reason is one reason, 0 for all jobs, or REASON_ANY_FAILURE for all but the cancelled
+-- ones. The IN list has the values of that filter which select the row.
 (SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
  FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition}
