@@ -217,7 +217,7 @@ static void test_long_wait_check_takes_few_calls_per_round(void **state)
         push(names[i], 2, NULL, 0);
     fetch();
     lists = 0;
-    scheduler->long_wait->checked_ms -= 15000;
+    scheduler->long_wait->pass_started_ms -= 15000;
     jobq__long_wait_tick(scheduler);
     assert_int_equal(lists, 8);
     for (int round = 0; round < 10; round++)

@@ -228,7 +228,7 @@ static int fail_not_found(const char *id, size_t n)
 static void propagate_cancellation(jobq__store *store, const jobq__cancelled_job *job,
                                    jobq_slice id, bool hard)
 {
-    const bool had_children = jobq__calls_withdraw(store, job, id, hard);
+    const bool had_children = jobq__withdraw_all_calls(store, job, id, hard);
     const bool belongs_to_flow = job->is_journaled;
 
     if (had_children || belongs_to_flow)

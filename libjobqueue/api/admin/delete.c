@@ -163,7 +163,7 @@ static void prepare_related_jobs(deletion *bulk, deletion_target *target, const 
 {
     const jobq__cancelled_job job = jobq__cancelled_job_of(record);
     const bool had_children =
-        jobq__calls_withdraw(bulk->queue->store, &job, target->id, /* hard */ false);
+        jobq__withdraw_all_calls(bulk->queue->store, &job, target->id, /* hard */ false);
     const bool is_in_flow = job.is_journaled;
 
     if (had_children || is_in_flow)

@@ -210,8 +210,8 @@ static bool cancel_children(const removal_state *removal, const jobq_record *job
 {
     const jobq__cancelled_job parent = jobq__cancelled_job_of(job);
 
-    return job->has_attachments && jobq__calls_withdraw(removal->run->queue->store, &parent,
-                                                        job->id, removal->run->action->hard);
+    return job->has_attachments && jobq__withdraw_all_calls(removal->run->queue->store, &parent,
+                                                            job->id, removal->run->action->hard);
 }
 
 static void add_flow_queue(jobq__buf *queues, jobq_slice queue)

@@ -112,7 +112,7 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
                              /* may_delete */ !progress->parent_queue.p, progress->keep_dead_ms,
                              &job);
     if (rc >= 0) /* also cancel the member's own child jobs */
-        jobq__calls_withdraw(txn->store, &job, jobq__slice_text(id), progress->is_hard);
+        jobq__withdraw_all_calls(txn->store, &job, jobq__slice_text(id), progress->is_hard);
 
     /* An application's transaction may lock the job for long, so it gets a timer of its own. */
     if (rc == JOBQ_EBUSY) {

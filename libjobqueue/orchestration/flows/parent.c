@@ -149,8 +149,8 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
 
 /* Withdraws every batch for which a cancelled job has a marker, and returns whether there was one.
  * Errors are ignored, because jobq__parent_watch withdraws the batches later anyway. */
-bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
-                          bool hard)
+bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                              bool hard)
 {
     jobq_batch out = {0};
     jobq_attachments all = {

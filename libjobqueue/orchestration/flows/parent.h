@@ -38,8 +38,8 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
                         bool hard);
 /* Withdraws the flows of a job that was just cancelled, and returns whether it had any. Errors are
  * ignored, because the flows also check their parent themselves. */
-bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
-                          bool hard);
+bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                              bool hard);
 /* Makes jobq__parent_watch run for the flow `id` in `ms`. `txn` must hold the queue's lock. */
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms);
 

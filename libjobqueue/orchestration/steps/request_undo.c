@@ -28,8 +28,8 @@
 /* Prepares a store call on the job's attachments, whose reply is allocated in `memory`. With
  * `no_wait`, the call fails instead of waiting if the job is locked.
  *
- * Store calls have two results. They return an error if the store itself fails, and set a `result`
- * in their parameters for the job, such as JOBQ_ENOTFOUND. */
+ * Like the other store calls that change a job, it has two results. The return value says whether
+ * the call worked, and the field `result` has the answer for the job, such as JOBQ_ENOTFOUND. */
 static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, jobq_batch *memory)
 {
     return (jobq_attachments){

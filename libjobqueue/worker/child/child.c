@@ -278,11 +278,11 @@ static void publish_veto(const jobq_worker *worker)
     const jobq__loop *loop = &worker->loop;
     uint32_t veto = 0;
 
-    if (loop->failed)
+    if (loop->backing_off)
         veto = JOBQ__VETO_FAILED;
     else if (loop->vetoed)
         veto = JOBQ__VETO_REQUESTED;
-    if (atomic_exchange(&slot->vetoed, veto) != veto || loop->failed)
+    if (atomic_exchange(&slot->vetoed, veto) != veto || loop->backing_off)
         jobq__child_wake_dispatcher(worker);
 }
 

@@ -58,7 +58,7 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     const jobq__control_block *block = worker->shared.control_block;
 
     worker->loop.looping_emitted = true;
-    worker->loop.vetoed = worker->loop.failed = worker->loop.in_job = false;
+    worker->loop.vetoed = worker->loop.backing_off = worker->loop.in_job = false;
     worker->loop.listeners_ran_ms = now_ms;
     worker->loop.next_event_ms = now_ms + poll_interval_ms(worker);
     emit_event(event, "looping", event_out);
@@ -73,7 +73,7 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out)
 {
-    if (!worker->loop.wants_looping || worker->loop.looping_emitted || worker->loop.failed)
+    if (!worker->loop.wants_looping || worker->loop.looping_emitted || worker->loop.backing_off)
         return 0;
     return emit_looping(worker, event, now_ms, event_out);
 }
@@ -107,16 +107,16 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
 {
     const int64_t left_ms = worker->loop.next_event_ms - now_ms;
 
-    if (!worker->loop.wants_looping && !worker->loop.failed)
+    if (!worker->loop.wants_looping && !worker->loop.backing_off)
         return wait_ms;
     return jobq__min(wait_ms, jobq__max(left_ms, 0));
 }
 
 /* Called by a `looping` listener to keep jobs from starting. A call from elsewhere, such as a job,
- * is ignored. During a backoff (`failed`), jobs are vetoed already and must remain so. */
+ * is ignored. During a backoff, jobs are vetoed already and must remain so. */
 void jobq_worker_veto(jobq_worker *worker)
 {
-    worker->loop.vetoed = worker->loop.looping_emitted || worker->loop.failed;
+    worker->loop.vetoed = worker->loop.looping_emitted || worker->loop.backing_off;
 }
 
 /* ---- failures -------------------------------------------------------------------------------- */
@@ -179,10 +179,10 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
     const int64_t now_ms = jobq__clock_mono_ms();
     const bool runs_handlers = worker->child || worker->inline_state;
 
-    if (loop->failed || !runs_handlers)
+    if (loop->backing_off || !runs_handlers)
         return false;
 
-    loop->failed = loop->vetoed = true;
+    loop->backing_off = loop->vetoed = true;
     /* After startup, only emit_looping ends a backoff, so it must run even without a listener. */
     if (loop->started)
         loop->wants_looping = true;
@@ -203,7 +203,7 @@ int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **
 {
     if (jobq__clock_mono_ms() < worker->loop.next_event_ms)
         return 0;
-    worker->loop.failed = worker->loop.vetoed = false;
+    worker->loop.backing_off = worker->loop.vetoed = false;
     return emit_event(event, "child.started", event_out);
 }
 
@@ -215,8 +215,8 @@ static void end_outage(jobq_worker *worker)
 }
 
 /* Called each time the binding asks for the next job or event. The binding reports only failures,
- * so any listeners that ran in between have succeeded unless `failed` is set. A success resets the
- * backoff and may end the outage. */
+ * so any listeners that ran in between have succeeded unless `backing_off` is set. A success resets
+ * the backoff and may end the outage. */
 void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -226,7 +226,7 @@ void jobq__loop_end_step(jobq_worker *worker)
      * ever come, so it ends an outage even before min_end_ms. */
     const bool startup_suffices = !loop->started && !loop->wants_looping;
 
-    if (loop->failed)
+    if (loop->backing_off)
         return;
     loop->started = true;
     if (!looping_ran && !startup_suffices)

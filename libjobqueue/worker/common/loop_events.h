@@ -7,12 +7,13 @@
  *                    veto new jobs, for example in maintenance mode.
  *     idle           when the process runs out of jobs
  *
- * A listener of the first two may fail, for example because the application's database is down. The
- * process then backs off: it starts no job, and emits the event again after a delay. The failure
- * also begins an "outage", in which the whole worker reports that it is not ready.
- *
  * The library does not call listeners itself. The PHP or Python binding asks it in a loop for the
  * next "step", which is a job to run or an event to pass to the listeners.
+ *
+ * A listener of `child.started` or `looping` may fail, for example because the application's
+ * database is down. The process then backs off: it starts no job, and emits the event again after a
+ * delay. The failure also begins an "outage", in which the whole worker reports that it is not
+ * ready. A job can report such a failure too.
  */
 #ifndef JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 #define JOBQ_WORKER_COMMON_LOOP_EVENTS_H
@@ -29,9 +30,9 @@ typedef struct {
     int64_t next_event_ms; /* when the next periodic `looping` is due, or the backoff ends */
 
     /* Whether the listeners work. */
-    bool started; /* the `child.started` listeners have succeeded */
-    bool in_job;  /* a failure that is reported now comes from a job, and not from a listener */
-    bool failed;  /* the process is backing off */
+    bool started;     /* the `child.started` listeners have succeeded */
+    bool in_job;      /* a failure that is reported now comes from a job, and not from a listener */
+    bool backing_off; /* after a failure */
     bool has_succeeded;       /* the `looping` listeners have succeeded at least once */
     int64_t failures;         /* consecutive failures, which lengthen the backoff */
     int64_t listeners_ran_ms; /* when `looping` was emitted; 0 once its listeners have succeeded */
@@ -40,7 +41,7 @@ typedef struct {
 /* Whether a `child.started` listener has failed, so that jobq__loop_retry_start is needed. */
 static inline bool jobq__loop_start_failed(const jobq__loop *loop)
 {
-    return loop->failed && !loop->started;
+    return loop->backing_off && !loop->started;
 }
 
 /* ---- emitting events ------------------------------------------------------------------------- */

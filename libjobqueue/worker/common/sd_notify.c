@@ -54,8 +54,8 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
         notifier->socket = NULL;
     if (!notifier->socket || (pid && pid != getpid()))
         return;
-    notifier->watchdog_ms = env_number("WATCHDOG_USEC") / 1000 / 2;
-    notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
+    notifier->keep_alive_interval_ms = env_number("WATCHDOG_USEC") / 1000 / 2;
+    notifier->next_keep_alive_ms = now_ms + notifier->keep_alive_interval_ms;
 }
 
 /* Sends the notifications that are due. Returns the time of the next keep-alive, or INT64_MAX. */
@@ -64,21 +64,21 @@ int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state,
     if (!notifier->socket)
         return INT64_MAX;
     /* The startup is complete once the worker has registered in the store, even if it is paused. */
-    if (!notifier->ready && state.registered) {
-        notifier->ready = true;
+    if (!notifier->sent_ready && state.registered) {
+        notifier->sent_ready = true;
         send_state(notifier, "READY=1");
     }
-    if (!notifier->stopping && state.stopping) {
-        notifier->stopping = true;
+    if (!notifier->sent_stopping && state.stopping) {
+        notifier->sent_stopping = true;
         send_state(notifier, "STOPPING=1");
     }
-    if (!notifier->watchdog_ms || state.hung)
+    if (!notifier->keep_alive_interval_ms || state.hung)
         return INT64_MAX;
-    if (now_ms >= notifier->alive_at_ms) {
-        notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
+    if (now_ms >= notifier->next_keep_alive_ms) {
+        notifier->next_keep_alive_ms = now_ms + notifier->keep_alive_interval_ms;
         send_state(notifier, "WATCHDOG=1");
     }
-    return notifier->alive_at_ms;
+    return notifier->next_keep_alive_ms;
 }
 
 int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,

@@ -10,10 +10,10 @@
 
 /* Where to send notifications, and what has been sent. */
 typedef struct {
-    const char *socket;  /* $NOTIFY_SOCKET; NULL if systemd expects no notifications */
-    int64_t watchdog_ms; /* half of the unit's WatchdogSec; 0 without a watchdog */
-    int64_t alive_at_ms; /* when to send WATCHDOG=1 */
-    bool ready, stopping;
+    const char *socket;             /* $NOTIFY_SOCKET; NULL if systemd expects no notifications */
+    int64_t keep_alive_interval_ms; /* half of the unit's WatchdogSec; 0 without a watchdog */
+    int64_t next_keep_alive_ms;     /* when to send WATCHDOG=1 */
+    bool sent_ready, sent_stopping;
 } jobq__notifier;
 
 /* The worker's current state, which decides what is sent. */

@@ -99,7 +99,8 @@ static int init_children(jobq__scheduler *scheduler)
     scheduler->child_count = shared->control_block->slot_count;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
-        scheduler->children[i].cursor = atomic_load(&scheduler->children[i].slot->results.tail);
+        scheduler->children[i].result_read_position =
+            atomic_load(&scheduler->children[i].slot->results.tail);
     }
     return 0;
 }
@@ -176,7 +177,7 @@ static void collect_changes(dispatcher_state *dispatcher)
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
 
     if (dispatcher->master_died)
-        jobq__results_detect_deaths(scheduler); /* of children; normally the master's task */
+        jobq__results_mark_dead_children(scheduler); /* normally the master's task */
     else
         stop_if_master_died(dispatcher);
     jobq__results_read(scheduler);
@@ -284,7 +285,7 @@ static bool has_pending_work(const dispatcher_state *dispatcher)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
-        if (atomic_load(&child->slot->results.head) != child->cursor ||
+        if (atomic_load(&child->slot->results.head) != child->result_read_position ||
             availability_changed(child) || needs_death_handling(child))
             return true;
     }

@@ -174,7 +174,7 @@ static void read_child_results(jobq__scheduler *scheduler, jobq__child_state *ch
     size_t n;
 
     while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
-                                    &child->cursor, &n)) != NULL)
+                                    &child->result_read_position, &n)) != NULL)
         handle_message(scheduler, child, bytes, n);
     jobq__progress_poll(scheduler, child);
 }
@@ -193,9 +193,10 @@ void jobq__results_release(jobq__scheduler *scheduler)
         jobq__child_state *child = &scheduler->children[i];
 
         if (child->unsettled > 0 ||
-            child->cursor == atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
+            child->result_read_position ==
+                atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
             continue;
-        jobq__ring_release(&child->slot->results, child->cursor);
+        jobq__ring_release(&child->slot->results, child->result_read_position);
         jobq__slot_wake(child->slot); /* the child may be waiting for space */
     }
 }
@@ -494,7 +495,7 @@ static bool is_running(pid_t pid)
 /* Does the dead master's work: marks the children that have exited as dead, and kills the
  * subprocesses of their unfinished jobs. Only a parent can read an exit status, so SIGKILL is
  * assumed. */
-void jobq__results_detect_deaths(jobq__scheduler *scheduler)
+void jobq__results_mark_dead_children(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__slot *slot = scheduler->children[i].slot;

@@ -32,6 +32,6 @@ void jobq__results_recover(jobq__scheduler *scheduler);
 
 /* Marks the children that have exited as dead. The master normally does that, so call this in each
  * iteration once the master is gone. */
-void jobq__results_detect_deaths(jobq__scheduler *scheduler);
+void jobq__results_mark_dead_children(jobq__scheduler *scheduler);
 
 #endif

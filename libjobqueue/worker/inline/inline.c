@@ -13,7 +13,7 @@
  * as in a pool of child processes. A prefetched job is one that is reserved but has not started.
  *
  * As in Laravel, the event `looping` precedes each job, and a listener can veto the start of jobs.
- * A listener that throws also stops jobs for a while: it sets loop.failed as well as loop.vetoed.
+ * A listener that throws also stops jobs for a while: it sets loop.backing_off and loop.vetoed.
  */
 #include "worker/inline/inline.h"
 
@@ -158,7 +158,7 @@ static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
 {
     /* After a deliberate veto the queues count as empty, so a worker that stops when they are empty
      * will stop. A listener that has thrown must not have that effect. */
-    input->fetch.vetoed = loop->vetoed && !loop->failed;
+    input->fetch.vetoed = loop->vetoed && !loop->backing_off;
     input->fetch.idle_children = loop->vetoed ? 0 : 1;
     input->fetch.demand = input->fetch.idle_children;
 }
@@ -339,7 +339,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     /* Clean up after the job or event that the previous call returned. */
     jobq__hook_close(worker);
     jobq__loop_end_step(worker);
-    if (worker->loop.failed && state->scheduler->control->single_job)
+    if (worker->loop.backing_off && state->scheduler->control->single_job)
         return jobq__error_set(JOBQ_ECALLBACK, "cannot start a job: %s",
                                worker->shared.control_block->app_outage.cause);
     if (jobq__loop_start_failed(&worker->loop))

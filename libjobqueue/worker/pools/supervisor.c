@@ -533,7 +533,7 @@ static bool is_hung(const supervisor_state *supervisor, const pool_process *proc
     if (!process || !has_worker_started(process))
         return false;
     silence_ms = supervisor->now_ms - process->subprocess.reported_ms;
-    return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.watchdog_ms;
+    return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.keep_alive_interval_ms;
 }
 
 /* Reports readiness (`registered`) once all pools have started. A hung pool stops the keep-alives

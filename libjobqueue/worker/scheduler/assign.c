@@ -78,7 +78,7 @@ static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__i
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (child->accepts_jobs && !child->full &&
+        if (child->accepts_jobs && !child->buffers_full &&
             (!best || jobq__demand_load(child) < jobq__demand_load(best)) &&
             jobq__demand_accepts(scheduler, child, inflight))
             best = child;
@@ -118,7 +118,7 @@ static void keep_room_in_child(jobq__child_state *child, const jobq__inflight *i
  * Nothing would wake it again, so it retries in 1 ms. */
 static void skip_full_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    child->full = true;
+    child->buffers_full = true;
     if (child->assigned.count < jobq__demand_concurrency(child))
         wake_dispatcher_by(scheduler, scheduler->now_ms + 1);
 }
@@ -278,8 +278,8 @@ static void revoke_from_slow_or_unavailable(jobq__scheduler *scheduler)
 }
 
 /* Revokes half of the queued jobs of the child that has the most, so that assign_prefetched can
- * give them to an idle child. running_ms is how long a child has been fully occupied. At 0, the
- * child is just starting a job, and keeps its queued ones. */
+ * give them to an idle child. saturated_for_ms is how long a child has been fully occupied. At 0,
+ * the child is just starting a job, and keeps its queued ones. */
 static void rebalance_to_idle_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *busiest = NULL;
@@ -287,7 +287,7 @@ static void rebalance_to_idle_child(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (child->running_ms > 0 &&
+        if (child->saturated_for_ms > 0 &&
             (!busiest || jobq__demand_queued(child) > jobq__demand_queued(busiest)))
             busiest = child;
     }

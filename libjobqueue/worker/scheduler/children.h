@@ -19,24 +19,24 @@ typedef struct jobq__child_state {
     jobq__inflight *by_number[JOBQ__SLOT_CAPACITY]; /* at delivery number % JOBQ__SLOT_CAPACITY */
 
     /* What the dispatcher has read from the child. */
-    uint64_t cursor;           /* read position in the result ring */
-    uint32_t progress_updates; /* differs from the slot's counter if a job has new progress */
-    size_t unsettled;          /* the number of results that are read but not yet stored */
-    int64_t logs_read_ms;      /* when the logs of its running jobs were last read */
+    uint64_t result_read_position; /* in the result ring */
+    uint32_t progress_updates;     /* differs from the slot's counter if a job has new progress */
+    size_t unsettled;              /* the number of results that are read but not yet stored */
+    int64_t logs_read_ms;          /* when the logs of its running jobs were last read */
 
     int64_t rest_until_ms; /* end of the pause after a job (the `rest` option) */
     int64_t retire_at_ms;  /* when autoscaling may remove this idle child; 0 if it has jobs */
     /* How long the child has been running as many jobs as it can; 0 if it has room for another. */
-    int64_t running_ms;
+    int64_t saturated_for_ms;
 
     /* A child is stuck if it has room for a job but leaves the next one unread for too long, for
      * example because an event listener blocks. Its unstarted jobs then go to other children. */
-    uint64_t unread_from;    /* how far the child had read its job ring at the last check */
-    int64_t unread_since_ms; /* since when it could have read further */
-    int64_t last_stuck_ms;   /* how long it was last stuck; it is allowed more time after that */
+    uint64_t job_read_position; /* how far it had read the job ring at the last check */
+    int64_t unread_since_ms;    /* since when it could have read further */
+    int64_t last_stuck_ms;      /* how long it was last stuck; it is allowed more time after that */
     bool stuck;
 
-    /* Whether it may be sent jobs. demand.c sets these in each iteration of the dispatcher's loop. */
+    /* Whether it gets jobs. demand.c sets these in each iteration of the dispatcher's loop. */
     bool vetoed;       /* a listener of the application refuses jobs, as in maintenance mode */
     bool accepts_jobs; /* it is live, and not stuck, vetoed or on standby */
     bool standby;      /* it was started to replace another child, which has not exited yet */
@@ -47,7 +47,7 @@ typedef struct jobq__child_state {
      * start (write_ahead.h). Until then they are "planned": the child keeps room for them.
      * planned_concurrency is how many jobs the first of them allows the child to run at once. */
     size_t planned, planned_concurrency;
-    bool full;         /* a job did not fit, so no more are tried */
+    bool buffers_full; /* a job did not fit, so no more are tried */
     bool needs_wakeup; /* it was sent a job */
 } jobq__child_state;
 

@@ -47,7 +47,7 @@ size_t jobq__demand_queued(const jobq__child_state *child)
 /* Whether the child has been full for so long that a job queued in it is unlikely to start soon. */
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
-    return child->running_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
+    return child->saturated_for_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
 }
 
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child)
@@ -149,8 +149,8 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
         log_start_once(scheduler, inflight);
 }
 
-/* Reads the child's running jobs from shared memory. Sets running_ms to the age of the youngest, or
- * to 0 if the child has room for another. */
+/* Reads the child's running jobs from shared memory. Sets saturated_for_ms to the age of the
+ * youngest, or to 0 if the child has room for another. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
@@ -165,13 +165,13 @@ static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *chi
         if (!inflight || inflight->delivery->number != number)
             continue;
         ran_ms = scheduler->now_ms - atomic_load(&run->started_ms);
-        if (running == 0 || ran_ms < child->running_ms)
-            child->running_ms = ran_ms;
+        if (running == 0 || ran_ms < child->saturated_for_ms)
+            child->saturated_for_ms = ran_ms;
         running++;
         track_running_job(scheduler, inflight, ran_ms);
     }
     if (running < jobq__demand_concurrency(child))
-        child->running_ms = 0;
+        child->saturated_for_ms = 0;
 }
 
 bool jobq__child_is_live(const jobq__child_state *child)
@@ -193,12 +193,12 @@ static bool track_stuck(const jobq__scheduler *scheduler, jobq__child_state *chi
     const uint64_t read_position = atomic_load(&slot->jobs.tail);
 
     /* The clock restarts if the child has read a message, is full, or has nothing to read. */
-    if (read_position != child->unread_from ||
+    if (read_position != child->job_read_position ||
         jobq__slot_running(slot) >= jobq__demand_concurrency(child) ||
         jobq__ring_is_empty(&slot->jobs)) {
         if (child->stuck)
             child->last_stuck_ms = scheduler->now_ms - child->unread_since_ms;
-        child->unread_from = read_position;
+        child->job_read_position = read_position;
         child->unread_since_ms = scheduler->now_ms;
     }
     return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_ms;
@@ -210,9 +210,9 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
 
-    child->full = child->needs_wakeup = false;
+    child->buffers_full = child->needs_wakeup = false;
     child->planned = 0;
-    child->running_ms = 0;
+    child->saturated_for_ms = 0;
     child->stuck = is_live && track_stuck(scheduler, child);
     child->vetoed = is_live && atomic_load(&child->slot->vetoed);
     child->accepts_jobs = is_live && !child->stuck && !child->vetoed;

@@ -147,7 +147,7 @@ static jobq__child_state *least_loaded_child(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
         const bool is_responsive =
-            (child->accepts_jobs || child->vetoed) && child->running_ms < LONG_JOB_MS;
+            (child->accepts_jobs || child->vetoed) && child->saturated_for_ms < LONG_JOB_MS;
 
         if (is_responsive && (!best || child->assigned.count < best->assigned.count))
             best = child;

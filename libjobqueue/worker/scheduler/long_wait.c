@@ -36,7 +36,7 @@ int jobq__long_wait_init(jobq__scheduler *scheduler)
 {
     jobq__long_wait *state = scheduler->long_wait;
 
-    state->checked_ms = scheduler->now_ms;
+    state->pass_started_ms = scheduler->now_ms;
     state->queues = jobq__zalloc((scheduler->worker->queue_count + 1) * sizeof(*state->queues));
     return state->queues ? 0 : jobq__error_nomem();
 }
@@ -269,8 +269,8 @@ static int continue_pass(jobq__scheduler *scheduler)
     jobq__long_wait *state = scheduler->long_wait;
     int rc = 0;
 
-    for (int checked = 0; state->unchecked > 0 && checked < QUEUES_PER_TICK && rc >= 0;) {
-        const size_t i = scheduler->worker->queue_count - state->unchecked--;
+    for (int checked = 0; state->unchecked_queues > 0 && checked < QUEUES_PER_TICK && rc >= 0;) {
+        const size_t i = scheduler->worker->queue_count - state->unchecked_queues--;
 
         if (jobq__active_contains(scheduler, i)) {
             rc = report_if_long_wait(scheduler, i);
@@ -280,25 +280,25 @@ static int continue_pass(jobq__scheduler *scheduler)
         }
     }
     if (rc < 0)
-        state->unchecked = 0;
+        state->unchecked_queues = 0;
     return rc;
 }
 
 void jobq__long_wait_tick(jobq__scheduler *scheduler)
 {
     const int64_t period_ms = scheduler->settings->long_wait_ms,
-                  elapsed_ms = scheduler->now_ms - scheduler->long_wait->checked_ms;
+                  elapsed_ms = scheduler->now_ms - scheduler->long_wait->pass_started_ms;
     int rc;
 
     if (period_ms == 0 || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
     update_spare_child_request(scheduler);
     silence_paused_queues(scheduler);
-    if (scheduler->long_wait->unchecked == 0) {
+    if (scheduler->long_wait->unchecked_queues == 0) {
         if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
             return;
-        scheduler->long_wait->checked_ms = scheduler->now_ms;
-        scheduler->long_wait->unchecked = scheduler->worker->queue_count;
+        scheduler->long_wait->pass_started_ms = scheduler->now_ms;
+        scheduler->long_wait->unchecked_queues = scheduler->worker->queue_count;
     }
     rc = continue_pass(scheduler);
     /* This error must not hold up the jobs. The worker's other store calls detect an outage. */

@@ -13,8 +13,9 @@
 typedef struct {
     /* A queue that was paused has old jobs. They get until this time to start, without a report. */
     int64_t quiet_until_ms;
-    /* A job that a rate or concurrency limit holds back is not waiting for a worker. Its wait counts
-     * from this time, since which the limit has had room but the worker has not. Otherwise 0. */
+    /* A job that a rate or concurrency limit holds back is not waiting for a worker. Its wait
+     * counts only while the limit would let it start and the worker is busy. This is when that
+     * began, or 0. */
     int64_t runnable_since_ms;
 } jobq__watched_queue;
 
@@ -22,8 +23,8 @@ typedef struct jobq__long_wait {
     jobq__watched_queue *queues; /* one for each of scheduler->queues */
 
     /* A pass checks all queues, but only a few in each tick, so that it does not hold up jobs. */
-    int64_t checked_ms;
-    size_t unchecked; /* 0 between passes */
+    int64_t pass_started_ms;
+    size_t unchecked_queues; /* 0 between passes */
 
     /* Listeners run in the worker's child processes, which may all be busy. This is since when an
      * event has waited for a free child, or 0. After a second, a spare child is started for it. */
@@ -34,7 +35,7 @@ typedef struct jobq__long_wait {
 int jobq__long_wait_init(jobq__scheduler *scheduler);
 void jobq__long_wait_free(jobq__scheduler *scheduler);
 
-/* Call in each iteration of the scheduler's loop. Continues the pass, or starts one if it is due. */
+/* Call in each iteration of the scheduler's loop. Continues the pass, or starts one if due. */
 void jobq__long_wait_tick(jobq__scheduler *scheduler);
 
 #endif
