@@ -6,15 +6,13 @@
  *     child   a process that runs loop() and then exits, without returning to the script
  *     inline  the calling process, which runs loop() itself (processes=0)
  *
- * loop() asks the library for the next job, failure hook or event, and runs the PHP code for it.
- * The library calls each of these a step of the loop (JOBQ_STEP_*), which is unrelated to
- * Job::step(). A failure hook is the failed() callback of a job that has failed permanently.
+ * The file reads best from the entry points at its end:
  *
- * To retire a child is to have it replaced after its current job. A spawned child (preload=false)
- * is a new program instead of a fork, so it inherits no PHP state.
+ *     php_jobq_run -> php_jobq_run_worker -> start_and_run -> child_main or run_inline -> loop
  *
  * If a handler calls exit(), that is caught so that the job's outcome can be stored. A child is
- * then retired. An inline worker stops, and continues the exit() afterwards.
+ * then "retired": it takes no more jobs, and the master replaces it. An inline worker stops, and
+ * continues the exit() afterwards.
  */
 #include "php_jobqueue.h"
 
@@ -64,6 +62,7 @@ static void list_sources(void (*add)(void *list, const char *path), void *list)
     }
 }
 
+/* Gives the library the callbacks through which it reaches the PHP runtime. */
 zend_result php_jobq_install_hooks(jobq_worker *worker)
 {
     const jobq_worker_hooks hooks = {
@@ -78,6 +77,8 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
     if (jobq_worker_set_hooks(worker, &hooks) < 0) {
         return php_jobq_throw_last();
     }
+
+    /* Also ask for "failure hooks", the calls of failed() for jobs that have failed for good. */
     jobq_worker_set_failure_hooks(worker, true);
     return SUCCESS;
 }
@@ -90,7 +91,7 @@ ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker)
 {
     char message[4096];
     size_t n = php_jobq_last_error(message, sizeof(message));
-    worker->output_muted = true;
+    worker->output_muted = true; /* the application's log callable can no longer be called */
     jobq_worker_fatal(worker->worker, message, n);
     JQG(attempt) = NULL;
     if (!worker->child) {
@@ -115,7 +116,7 @@ static void end_if_output_was_fatal(php_jobq_worker *worker)
 }
 
 /* Fires an event that has no job. Returns true if a listener called exit(). */
-static bool fire(php_jobq_worker *worker, const char *name, zval *data)
+static bool fire_and_catch_exit(php_jobq_worker *worker, const char *name, zval *data)
 {
     return php_jobq_fire(worker, name, NULL, NULL, 0, data) == PHP_JOBQ_EXITED;
 }
@@ -141,7 +142,7 @@ static bool fire_child_started(php_jobq_worker *worker)
 static void fire_child_stopping(php_jobq_worker *worker)
 {
     if (!jobq_worker_is_interrupted(worker->worker)) {
-        fire(worker, "child.stopping", NULL);
+        fire_and_catch_exit(worker, "child.stopping", NULL);
     }
 }
 
@@ -153,11 +154,12 @@ static void fire_worker_stopping(php_jobq_worker *worker, int code)
     add_assoc_string(&data, "reason", reason ? reason : "");
     add_assoc_long(&data, "code", code);
     add_assoc_long(&data, "jobs", (zend_long)jobq_worker_jobs_run(worker->worker));
-    fire(worker, "worker.stopping", &data);
+    fire_and_catch_exit(worker, "worker.stopping", &data);
 }
 
 /* ---- events from the library ----------------------------------------------------------------- */
 
+/* Converts the event's fields to a PHP array with camelCase keys. */
 static void convert_event_data(const jobq_event *event, zval *out)
 {
     const jobq_event_field *field;
@@ -184,7 +186,8 @@ static void retire_if_exited(php_jobq_worker *worker, php_jobq_call_status call_
     }
 }
 
-static void deliver_event(php_jobq_worker *worker, jobq_event *event)
+/* Calls the listeners of an event, with a temporary Job object if the event concerns a job. */
+static void fire_library_event(php_jobq_worker *worker, jobq_event *event)
 {
     zval data, object, payload;
     size_t queue_n = 0;
@@ -215,16 +218,17 @@ static void save_or_restore_signals(php_jobq_worker *worker, void (*body)(void *
     php_jobq_catch_and_log("a signal handler");
 }
 
-/* Runs a job, a failure hook or an event's listeners. Returns true if a job or hook called
- * exit(). */
-static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_event *event)
+/* Runs what jobq_worker_next() has returned. `kind` is JOBQ_STEP_JOB for a job's handler,
+ * JOBQ_STEP_HOOK for its failed() callback, or JOBQ_STEP_EVENT for an event's listeners. Returns
+ * true if the handler or failed() called exit(). */
+static bool run_work(php_jobq_worker *worker, int kind, jobq_job *job, jobq_event *event)
 {
-    if (step == JOBQ_STEP_EVENT) {
-        deliver_event(worker, event);
+    if (kind == JOBQ_STEP_EVENT) {
+        fire_library_event(worker, event);
         return false;
     }
     php_jobq_opcache_allow_new_files();
-    const php_jobq_call_status call_status = step == JOBQ_STEP_JOB
+    const php_jobq_call_status call_status = kind == JOBQ_STEP_JOB
                                                  ? php_jobq_attempt_run(worker, job)
                                                  : php_jobq_failure_hook_run(worker, job);
     php_jobq_reload_report();
@@ -247,14 +251,14 @@ static loop_result loop(php_jobq_worker *worker)
     while (!result.exited) {
         jobq_job *job = NULL;
         jobq_event *event = NULL;
-        const int step = jobq_worker_next(worker->worker, &job, &event);
+        const int kind = jobq_worker_next(worker->worker, &job, &event);
         end_if_output_was_fatal(worker);
-        if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK && step != JOBQ_STEP_EVENT) {
-            result.failed = step < 0;
+        if (kind != JOBQ_STEP_JOB && kind != JOBQ_STEP_HOOK && kind != JOBQ_STEP_EVENT) {
+            result.failed = kind < 0;
             break;
         }
-        result.jobs += step == JOBQ_STEP_JOB;
-        const bool called_exit = run_step(worker, step, job, event);
+        result.jobs += kind == JOBQ_STEP_JOB;
+        const bool called_exit = run_work(worker, kind, job, event);
         result.exited = called_exit && !worker->child; /* a child is retired instead */
         save_or_restore_signals(worker, php_jobq_signals_restore, &signals);
     }
@@ -264,10 +268,13 @@ static loop_result loop(php_jobq_worker *worker)
 
 static void run_child(php_jobq_worker *worker)
 {
+    /* A forked child has inherited the master's objects, whose destructors must not run here. A
+     * spawned child (preload=false) has run the script anew, and inherits nothing. */
     if (!jobq_worker_is_spawned()) {
-        php_jobq_process_disown_inherited(); /* the master's destructors must not run here */
+        php_jobq_process_disown_inherited();
     }
-    php_jobq_transactions_begin_run(worker); /* notes those that are open before any job */
+    /* Note the database transactions that are already open, to tell them from those of a job. */
+    php_jobq_transactions_begin_run(worker);
     if (fire_child_started(worker)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
@@ -329,7 +336,8 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     end_if_output_was_fatal(worker);
     php_jobq_transactions_begin_run(worker);
     loop_result result = {.exited = fire_child_started(worker)};
-    /* Save the argument of a listener's exit(). attempt.c does the same if a job calls exit(). */
+    /* The next call of PHP code resets EG(exit_status), the argument of exit(), so it is saved:
+     * here for a listener of child.started, and during loop() for a job (attempt.c). */
     worker->exit_status = EG(exit_status);
     if (!result.exited) {
         result = loop(worker);
@@ -339,6 +347,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     if (result.failed) {
         php_jobq_throw_last();
     }
+
     if (!single_job) {
         zend_object *pending = EG(exception); /* PHP calls no listener while one is pending */
         EG(exception) = NULL;
@@ -421,7 +430,10 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     int master_code = 0;
     JQG(worker_running) = true;
     worker->started_listeners = 0; /* no listener of child.started has run yet */
-    if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
+
+    /* A spawned child runs the script anew and also gets here, but its master has fired the
+     * event. */
+    if (!jobq_worker_is_spawned() && fire_and_catch_exit(worker, "worker.starting", NULL)) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
     }
@@ -431,6 +443,7 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     php_jobq_queues_disconnect();
     jobq_mask_process_title(); /* hides passwords from ps */
     php_jobq_signals_keep_nohup();
+
     int role = jobq_worker_start(worker->worker, queues, count, overrides, &master_code);
     const int code = run_role(worker, role, master_code);
     JQG(worker_running) = false;
@@ -441,6 +454,8 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     return code;
 }
 
+/* Runs one worker. Its log goes to `output` or, if that is undefined, to the constructor's option.
+ * Returns the exit code, or -1 with an exception pending. */
 int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size_t count,
                         const jobq_conf *overrides, zval *output)
 {

@@ -38,22 +38,25 @@ final class DeadJob extends Base implements JobContract
     }
 
     /**
-     * Whether Laravel's fail() has already run for a dead job, and has updated its batch and locks. The store has no
-     * flag for that, so it is inferred from the reason of the job's death and from its last attempt.
+     * Whether Laravel's fail() has already run for a dead job. It has for a job that threw on its last try, but not for
+     * one that was cancelled while it waited. Callers must not fail a job twice, or its batch would count it twice.
+     *
+     * The store has no flag for this, so it is inferred from the reason of the job's death and from its last attempt.
      *
      * @internal
      */
     public static function wasFailedByLaravel(JobInfo $info): bool
     {
-        // `failed_by_handler` is the usual reason after Laravel's fail(). But if a step (see HasSteps) was interrupted
-        // on its last try, the store records the kind of interruption, which also replaces the exception's class.
+        // Laravel's fail() normally leaves the reason `failed_by_handler`. It also runs when a step (a part of a job
+        // with its own tries; see HasSteps) times out, crashes or exits on its last try. The store then has another
+        // reason, and one of these words in place of the exception's class.
         $stepWasInterrupted = in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true);
         if ($info->reason === 'failed_by_handler' || $stepWasInterrupted) {
             return true;
         }
 
-        // Other reasons are ambiguous. For example, a job is `cancelled` also if Laravel failed it after the cancel
-        // request. Laravel can have failed the job only if its last attempt ended in a failure that was not retried.
+        // Other reasons do not tell. A `cancelled` job may have been waiting, or it may have been running and then been
+        // failed by Laravel. In the second case, its history ends with a failed attempt that was not retried.
         $lastAttempt = last($info->history);
         $hasFailed = $info->failures > 0 && ($lastAttempt['outcome'] ?? null) === 'failed';
         $wasRetried = isset($lastAttempt['trace']); // The history has a trace only for an attempt that was retried.
@@ -61,8 +64,9 @@ final class DeadJob extends Base implements JobContract
             return false;
         }
 
-        // Such a failure normally has an exception class. It may have only one of these reasons if Laravel failed the
-        // job after reversing its steps, or trying to (see Job::checkUndos()).
+        // Laravel fails a job with an exception, so the attempt normally has that exception's class. The class can be
+        // missing if Job::checkUndos() threw it. Undos are functions that reverse a job's steps, and the reason then
+        // says that they ran after a cancellation, that one of them failed, or that one was not reached.
         return $lastAttempt['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
     }
 

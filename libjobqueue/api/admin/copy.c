@@ -5,16 +5,16 @@
  *
  * 1. Check that neither store has workers, and that the target is empty.
  * 2. Pause the target, and write the "marker", a key which says that it is an unfinished copy.
- * 3. For each queue, copy the jobs, the key-value records (limits, schedules and flows) and the
- *    journal (job events that have not been processed yet).
+ * 3. For each queue, copy the jobs, the key-value records (kv, the state of limits, schedules,
+ *    chains and batches) and the journal (job events that have not been processed yet).
  * 4. Count both stores again, to detect concurrent changes.
  * 5. Copy the pauses, delete the marker, and resume the target.
  *
- * The data means the same in every store, so nothing here interprets it. A target that still has a
- * marker is emptied rather than continued, because the source may have been used since.
+ * If a copy is interrupted, the marker remains. The next copy then empties the target and starts
+ * again, because the source may have been used since.
  *
- * Besides the application's queues, a store has "internal" ones: the index queue, whose keys hold
- * store-wide data, and the queues of the jobs that run `failed` callbacks (failure hooks).
+ * Start reading at jobq__copy(), at the end. The sections before it iterate over a store, count it
+ * (steps 1 and 4), check and empty the target (1 and 2), copy (3), and finish (5).
  */
 #include "api/admin/copy.h"
 
@@ -30,8 +30,8 @@
 enum {
     PAGE_ITEMS = 250,
     PAGE_BYTES = 4 << 20,
-    CLAIM_MS = 60000, /* how long the lock on a queue's keys and journal (its "claim") lasts */
-    CATCH_UP_TIMEOUT_MS = 60000
+    CLAIM_MS = 60000,           /* how long the lock on a queue's journal (its "claim") lasts */
+    CATCH_UP_TIMEOUT_MS = 60000 /* for each queue in apply_deferred_pushes */
 };
 
 static const char marker_key = JOBQ__KEY_COPY;
@@ -43,7 +43,7 @@ typedef enum {
      * so they have to be sorted first. */
     PASS_SORTED,
     /* The other jobs, in the order in which the source lists them. */
-    PASS_LISTED,
+    PASS_UNSORTED,
     /* "Successors": jobs that wait for a unique key. The job that holds it must exist first. */
     PASS_SUCCESSORS
 } copy_pass;
@@ -52,7 +52,7 @@ typedef struct {
     jobq__store *source, *target;
     jobq__copy_progress *progress;
     void *user_data;
-    int64_t copied, total;
+    int64_t copied, total;         /* numbers of jobs, for `progress` */
     int64_t unfinished_copy_at_ms; /* when an earlier copy to the target began; 0 = none */
     int64_t started_at_ms;         /* on the source's clock */
     jobq_batch abandoned;          /* the jobs that the source's expired workers have reserved */
@@ -67,7 +67,7 @@ typedef struct {
 /* A visitor returns 0, or an error code that ends the iteration. */
 typedef int queue_visitor(stored_queue queue, void *context);
 typedef int job_page_visitor(jobq_batch *page, void *context);
-typedef int key_page_visitor(stored_queue queue, jobq_kv_range *page, void *context);
+typedef int kv_page_visitor(stored_queue queue, jobq_kv_range *page, void *context);
 
 /* ---- reading a store ------------------------------------------------------------------------- */
 
@@ -82,17 +82,14 @@ static int visit_queues(jobq__store *store, queue_visitor *visit, void *context)
     return rc;
 }
 
-/* Calls `visit` for each page of the jobs in a state. With `keys_only`, the jobs come without
+/* Calls `visit` for each page of the jobs in a state. With `brief`, the jobs come without
  * payloads, errors and histories. */
-static int visit_state(stored_queue queue, uint8_t state, bool keys_only, job_page_visitor *visit,
+static int visit_state(stored_queue queue, uint8_t state, bool brief, job_page_visitor *visit,
                        void *context)
 {
     jobq_batch page = {0};
-    jobq_list_params list = {.queue = queue.name,
-                             .state = state,
-                             .limit = PAGE_ITEMS,
-                             .keys_only = keys_only,
-                             .out = &page};
+    jobq_list_params list = {
+        .queue = queue.name, .state = state, .limit = PAGE_ITEMS, .keys_only = brief, .out = &page};
     int rc;
 
     do {
@@ -111,7 +108,7 @@ static int visit_state(stored_queue queue, uint8_t state, bool keys_only, job_pa
 /* Calls visit_state for all states but those in the mask `skipped_states`. A delayed job is listed
  * as ready once it is due. Delayed jobs come first, so such a job may be visited twice, but is
  * never missed. */
-static int visit_jobs(stored_queue queue, unsigned skipped_states, bool keys_only,
+static int visit_jobs(stored_queue queue, unsigned skipped_states, bool brief,
                       job_page_visitor *visit, void *context)
 {
     static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DEAD, JOBQ_DONE};
@@ -119,18 +116,21 @@ static int visit_jobs(stored_queue queue, unsigned skipped_states, bool keys_onl
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++)
         if (!(skipped_states & JOBQ_STATE_BIT(states[i])))
-            rc = visit_state(queue, states[i], keys_only, visit, context);
+            rc = visit_state(queue, states[i], brief, visit, context);
     return rc;
 }
 
-static bool can_have_keys(jobq_slice queue)
+/* Besides the application's queues, a store has two kinds of internal ones:
+ * - The queues of failure hooks, the jobs that run `failed` callbacks. They have only jobs.
+ * - The index queue, whose key-value records hold store-wide data such as the marker. */
+static bool can_have_kv_records(jobq_slice queue)
 {
     return !jobq__queue_is_internal(queue) || jobq__slice_equal(queue, JOBQ__INDEX_QUEUE);
 }
 
 /* Calls `visit` for each page of the queue's key-value records. The range of keys starts after the
  * marker, which sorts before all other keys. */
-static int visit_keys(stored_queue queue, key_page_visitor *visit, void *context)
+static int visit_kv_records(stored_queue queue, kv_page_visitor *visit, void *context)
 {
     char from[JOBQ_KV_MAX_KEY + 1] = {JOBQ__KEY_COPY + 1};
     jobq_batch memory = {0};
@@ -191,7 +191,7 @@ static int count_done_jobs(jobq_batch *page, void *context)
     return 0;
 }
 
-static int count_keys(stored_queue queue, jobq_kv_range *page, void *context)
+static int count_kv_records(stored_queue queue, jobq_kv_range *page, void *context)
 {
     jobq__contents *contents = context;
 
@@ -200,6 +200,7 @@ static int count_keys(stored_queue queue, jobq_kv_range *page, void *context)
     return 0;
 }
 
+/* Adds the queue's jobs and other records to the totals in `context`. */
 static int count_queue(stored_queue queue, void *context)
 {
     jobq__contents *contents = context;
@@ -217,8 +218,8 @@ static int count_queue(stored_queue queue, void *context)
     }
     contents->waiting += waiting;
     contents->dead += counts.dead;
-    rc = rc ? rc : visit_state(queue, JOBQ_DONE, /* keys_only */ true, count_done_jobs, contents);
-    rc = rc ? rc : visit_keys(queue, count_keys, contents);
+    rc = rc ? rc : visit_state(queue, JOBQ_DONE, /* brief */ true, count_done_jobs, contents);
+    rc = rc ? rc : visit_kv_records(queue, count_kv_records, contents);
     rc = rc ? rc : read_journal(queue, &journal_memory, &journal);
     contents->records += (int64_t)journal.entry_count;
     jobq__batch_free(&journal_memory);
@@ -291,7 +292,7 @@ static void delete_marker(jobq__txn *txn, void *unused)
     jobq__txn_delete(txn, jobq__slice(&marker_key, 1));
 }
 
-/* ---- preparing the target -------------------------------------------------------------------- */
+/* ---- checking both stores -------------------------------------------------------------------- */
 
 static int refuse(const char *direction, const jobq__store *store, const char *cause)
 {
@@ -311,9 +312,10 @@ static int has_job(jobq__store *store, const jobq_record *job)
     return rc < 0 ? rc : 1;
 }
 
-/* Fails if a job was pushed directly to an unfinished copy, because emptying the target would lose
- * it. */
-static int check_page_is_copy(jobq_batch *page, void *context)
+/* Fails if the application has pushed a job to the target since an interrupted copy, because
+ * emptying the target would lose it. Such a job is newer than the marker, and is not in the
+ * source. */
+static int check_no_new_jobs_in_page(jobq_batch *page, void *context)
 {
     const copy_state *copier = context;
 
@@ -336,9 +338,9 @@ static int check_page_is_copy(jobq_batch *page, void *context)
     return 0;
 }
 
-static int check_queue_is_copy(stored_queue queue, void *copier)
+static int check_no_new_jobs_in_queue(stored_queue queue, void *copier)
 {
-    return visit_jobs(queue, /* skipped_states */ 0, /* keys_only */ true, check_page_is_copy,
+    return visit_jobs(queue, /* skipped_states */ 0, /* brief */ true, check_no_new_jobs_in_page,
                       copier);
 }
 
@@ -376,7 +378,7 @@ static int check_target(copy_state *copier)
     if (rc < 0)
         return rc;
     if (copier->unfinished_copy_at_ms)
-        return visit_queues(copier->target, check_queue_is_copy, copier);
+        return visit_queues(copier->target, check_no_new_jobs_in_queue, copier);
     if (contents.waiting + contents.dead + contents.done > 0)
         return refuse("to", copier->target, "it already has jobs; use an empty store");
     if (contents.records > 0)
@@ -385,6 +387,8 @@ static int check_target(copy_state *copier)
                       "its jobqueue tables or keys, or use an empty store");
     return 0;
 }
+
+/* ---- emptying and pausing the target --------------------------------------------------------- */
 
 static int delete_jobs(jobq_batch *page, void *store)
 {
@@ -400,7 +404,7 @@ static int delete_jobs(jobq_batch *page, void *store)
     return jobq__store_update_jobs(store, &update);
 }
 
-static int delete_keys(stored_queue queue, jobq_kv_range *page, void *unused)
+static int delete_kv_records(stored_queue queue, jobq_kv_range *page, void *unused)
 {
     jobq_kv_commit commit = {
         .queue = queue.name, .writes = page->items, .write_count = page->count};
@@ -411,11 +415,13 @@ static int delete_keys(stored_queue queue, jobq_kv_range *page, void *unused)
     return jobq__store_kv_commit(queue.store, &commit);
 }
 
-/* Empties the journal of the target's queue. It also stores `wake_at_ms` and `flags`, which tell
- * workers when the queue's limits, schedules and flows next need attention.
+/* Empties the journal of a queue of the target, and sets the status that is stored with it: when a
+ * worker must next look at the queue's limits and schedules (`wake_at_ms`, 0 = never), and the
+ * JOBQ_QUEUE_* `flags`, such as whether the queue has a limit.
  *
- * Each read takes the queue's lock under a new number (`claim`). The commit that follows deletes
- * the entries that were read, and releases the lock. */
+ * The store allows both changes only under the queue's lock. Each read takes that lock with a new
+ * non-zero token (`claim`). The commit with the same token deletes the entries that were read,
+ * stores the status, and releases the lock. */
 static int reset_journal(stored_queue queue, int64_t wake_at_ms, uint8_t flags)
 {
     jobq_batch batch = {0};
@@ -440,6 +446,7 @@ static int reset_journal(stored_queue queue, int64_t wake_at_ms, uint8_t flags)
                                  .arrival_count = read.arrival_count};
 
         rc = jobq__store_kv_commit(queue.store, &commit);
+        /* A result other than 0 means that the lock was lost and nothing has changed. */
         if (rc < 0 || (commit.result == 0 && read.entry_count + read.arrival_count == 0))
             break;
         jobq__batch_reset(&batch);
@@ -450,14 +457,13 @@ static int reset_journal(stored_queue queue, int64_t wake_at_ms, uint8_t flags)
 
 static int delete_queue(stored_queue queue, void *unused)
 {
-    int rc =
-        visit_jobs(queue, /* skipped_states */ 0, /* keys_only */ true, delete_jobs, queue.store);
+    int rc = visit_jobs(queue, /* skipped_states */ 0, /* brief */ true, delete_jobs, queue.store);
 
     (void)unused;
-    if (rc < 0 || !can_have_keys(queue.name))
+    if (rc < 0 || !can_have_kv_records(queue.name))
         return rc;
     rc = reset_journal(queue, /* wake_at_ms */ 0, /* flags */ 0);
-    return rc ? rc : visit_keys(queue, delete_keys, NULL);
+    return rc ? rc : visit_kv_records(queue, delete_kv_records, NULL);
 }
 
 static int pause_or_resume(jobq__store *store, jobq_control request)
@@ -499,13 +505,13 @@ static void adjust_ready_job(const copy_state *copier, jobq_record *job)
 {
     /* Count a crash if a dead worker had the job. The store does not say whether the job had
      * started. Assume that it had, so that it cannot run more often than max_crashes allows. The
-     * search is skipped if no worker ever had the job (`fence` is 0). */
+     * search is skipped if the job's delivery count (`fence`) is 0. */
     for (const jobq_record *other = copier->abandoned.first; other && job->fence;
          other = other->next)
         if (jobq__slice_equal(job->id, other->id)) {
             job->was_rescued = true;
             job->counters.crashes++;
-            job->counters.stalls = 0;
+            job->counters.stalls = 0; /* consecutive deliveries lost before the job started */
         }
     /* A job of a group may run only after the group's limits have "admitted" it. If a job is listed
      * as ready without that flag, its delay has merely ended. It is copied as a delayed job, so
@@ -520,7 +526,7 @@ static copy_pass choose_pass(const jobq_record *job)
         return PASS_SUCCESSORS;
     if (job->state == JOBQ_DEAD || (job->group.p && job->state != JOBQ_DONE))
         return PASS_SORTED;
-    return PASS_LISTED;
+    return PASS_UNSORTED;
 }
 
 /* Returns 1 if the job belongs to another pass or has been copied already, 0 if it must be copied
@@ -626,7 +632,7 @@ static int copy_journal(stored_queue source, stored_queue target)
     return rc;
 }
 
-static int copy_keys(stored_queue source, jobq_kv_range *page, void *target_store)
+static int copy_kv_records(stored_queue source, jobq_kv_range *page, void *target_store)
 {
     jobq_kv_commit commit = {
         .queue = source.name, .writes = page->items, .write_count = page->count};
@@ -656,12 +662,13 @@ static int collect_page(jobq_batch *page, void *sorted_jobs)
     return jobq__sorted_jobs_add(sorted_jobs, page, needs_sorting);
 }
 
+/* Runs PASS_SORTED: collects all of its jobs, and then copies them in push order. */
 static int copy_sorted_jobs(stored_queue source, pass_state *pass)
 {
     const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_DONE);
     jobq__sorted_jobs sorted = {.store = source.store, .queue = source.name};
     jobq_batch page = {0};
-    int rc = visit_jobs(source, skipped_states, /* keys_only */ false, collect_page, &sorted);
+    int rc = visit_jobs(source, skipped_states, /* brief */ false, collect_page, &sorted);
 
     do {
         rc = rc ? rc : jobq__sorted_jobs_next(&sorted, PAGE_ITEMS, &page);
@@ -677,13 +684,14 @@ static int copy_jobs(copy_state *copier, stored_queue source)
     /* The second pass skips the states whose jobs all belong to the first. */
     const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
     pass_state sorted = {.copier = copier, .queue = source.name, .kind = PASS_SORTED};
-    pass_state listed = {.copier = copier, .queue = source.name, .kind = PASS_LISTED};
+    pass_state unsorted = {.copier = copier, .queue = source.name, .kind = PASS_UNSORTED};
     pass_state successors = {.copier = copier, .queue = source.name, .kind = PASS_SUCCESSORS};
     int rc = copy_sorted_jobs(source, &sorted);
 
-    rc = rc ? rc : visit_jobs(source, skipped_states, /* keys_only */ false, copy_page, &listed);
-    if (rc == 0 && (sorted.saw_successor || listed.saw_successor))
-        rc = visit_state(source, JOBQ_DELAYED, /* keys_only */ false, copy_page, &successors);
+    rc = rc ? rc : visit_jobs(source, skipped_states, /* brief */ false, copy_page, &unsorted);
+    /* The store lists successors among the delayed jobs. */
+    if (rc == 0 && (sorted.saw_successor || unsorted.saw_successor))
+        rc = visit_state(source, JOBQ_DELAYED, /* brief */ false, copy_page, &successors);
     return rc;
 }
 
@@ -693,12 +701,14 @@ static int copy_queue(stored_queue source, void *context)
     const stored_queue target = {copier->target, source.name};
     int rc = copy_jobs(copier, source);
 
-    if (rc != 0 || !can_have_keys(source.name))
+    if (rc != 0 || !can_have_kv_records(source.name))
         return rc;
-    rc = visit_keys(source, copy_keys, target.store);
+    rc = visit_kv_records(source, copy_kv_records, target.store);
     rc = rc ? rc : copy_journal(source, target);
     return rc ? rc : copy_capacity(source, target);
 }
+
+/* ---- finishing ------------------------------------------------------------------------------- */
 
 /* Sets *has_global_pause if one of the pauses applies to all queues. */
 static int copy_pauses(const copy_state *copier, bool *has_global_pause)
@@ -759,10 +769,14 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
     source->config.migrate = false; /* never create or upgrade the schema of the source */
     rc = check_and_count_source(&copier);
     rc = rc ? rc : check_target(&copier);
+
+    /* Prepare the target. A pause that names no queue applies to all of them. */
     rc = rc ? rc : pause_or_resume(target, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
     if (rc == 0 && copier.unfinished_copy_at_ms)
         rc = visit_queues(target, delete_queue, NULL);
     rc = rc ? rc : jobq__txn_run(target, JOBQ__INDEX_QUEUE, put_marker, NULL);
+
+    /* Copy, verify and finish. */
     rc = rc ? rc : jobq__store_now(source, &copier.started_at_ms);
     rc = rc ? rc : list_abandoned_jobs(&copier);
     rc = rc ? rc : visit_queues(source, copy_queue, &copier);

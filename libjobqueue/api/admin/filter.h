@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates the filter with which an operator selects jobs (jobqueue/filter.h), and compares jobs
- * with it. Its parsed form is a "selection", and a "scan" iterates over the selected jobs.
+ * Decides which jobs match an operator's filter (jobqueue/filter.h), for listings and for bulk
+ * actions such as `jobqueue retry --queue=mail --tag=vip`.
+ *
+ * The caller parses the filter into a jobq__selection. A scan (scan.c) then has the store list the
+ * jobs by queue, state and reason of death, and tests the other conditions, such as the tag, with
+ * jobq__selection_matches.
  */
 #ifndef JOBQ_API_ADMIN_FILTER_H
 #define JOBQ_API_ADMIN_FILTER_H
@@ -20,36 +24,53 @@ enum {
         JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_DELAYED) | JOBQ_STATE_BIT(JOBQ_BLOCKED)
 };
 
-/* A valid filter, with its defaults applied. */
+/* A valid filter with its defaults applied. The fields from `until_ms` on are options that the
+ * caller may set after parsing. */
 typedef struct {
     jobq_filter filter;
     unsigned states; /* a mask of JOBQ_STATE_BIT */
     uint8_t reason;  /* why the jobs died; 0 = any, JOBQ_REASON_ANY_FAILURE = not cancelled */
-    /* The cutoff: newer jobs do not match, and ages are measured at this time. 0 = no cutoff. */
+
+    /* The cutoff, usually the time at which the command began, or 0 for none. Newer jobs do not
+     * match, so that a bulk action ends even while jobs keep arriving. Conditions on the age of a
+     * job are also measured at this time. */
     int64_t until_ms;
-    bool needs_only_ids; /* a scan may leave out the parts of a job that the filter does not test */
-    bool matches_short_ids; /* the search text may also be an abbreviated job id */
-    bool omits_summaries;   /* a scan skips the done jobs of which only a history entry is left */
-    /* A job that its chain, batch or graph has enqueued after the cutoff counts as pushed when that
-     * was created. This cannot be combined with `needs_only_ids`. */
+
+    /* Lets a scan save time by not loading payloads and errors, unless the filter tests them. */
+    bool needs_only_ids;
+    /* The filter's search text also matches a job if it is an abbreviation of the job's id. */
+    bool matches_short_ids;
+    /* Most done jobs are deleted, and leave only a summary in the history. This skips those. */
+    bool omits_summaries;
+
+    /* Suppose that a deletion begins at 12:00, and an older chain enqueues its next job at 12:01.
+     * With this flag, that job still matches: the members of a chain, batch or graph count as
+     * pushed when it was created. This cannot be combined with `needs_only_ids`. */
     bool includes_late_members;
-    /* A job that derives from another (its "origin", such as the previous job of a Laravel chain)
-     * also matches by the arguments that it inherits, and even if it was pushed after the
-     * cutoff. */
+    /* For erasing a person's data. In the Laravel chain [ExportUser(42), SendArchive], the first
+     * job is the "origin" of the second. With this flag, a filter for the argument 42 matches
+     * SendArchive too. With includes_late_members, it does so even after the cutoff. */
     bool follows_origins;
-    /* Unless NULL, this takes the place of the filter in jobq__selection_matches. */
+
+    /* An optional custom test and its argument. If it is set, jobq__selection_matches returns its
+     * result and ignores the filter. */
     int (*selects)(void *context, const jobq_info *job);
     void *context;
 } jobq__selection;
+
+/* ---- parsing and examining a filter ---------------------------------------------------------- */
 
 /* Validates `filter`, which may be NULL. `default_states` applies if it names no state. Returns 0
  * or JOBQ_EINVAL. */
 int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out);
 /* Whether the filter has the state "retrying", which selects the waiting jobs that have failed. */
 bool jobq__filter_selects_retries(const jobq_filter *filter);
-/* Whether each job has to be compared with the filter, because that has more conditions than the
- * store can apply: a queue, a state and a reason. */
+/* Whether the filter has a condition that the store cannot apply, so that each job must be read and
+ * tested. The store can only select by queue, state and reason. */
 bool jobq__filter_tests_jobs(const jobq_filter *filter);
+
+/* ---- testing a job --------------------------------------------------------------------------- */
+
 /* Returns 1 if the job matches, 0 if not, or an error code. The queue, state and reason are not
  * tested, because the store has listed the job by them. `store` lets a text search read the job's
  * stored intermediate results (steps), and may otherwise be NULL. */

@@ -227,7 +227,7 @@ static int apply_limits_and_coordinate(jobq_queue *queue, const jobq_exchange *f
                                        fetch_findings *findings)
 {
     const jobq_record *record = fetch->out->first;
-    int rc = jobq__match_rules(queue->store, fetch); /* marks the record, for must_block */
+    int rc = jobq__mark_held_jobs(queue->store, fetch); /* marks the record, for must_block */
 
     rc = rc < 0 ? rc : jobq__coordinate_after_fetch(queue, fetch);
     findings->fetch_again = rc > 0;

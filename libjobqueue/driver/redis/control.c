@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pauses queues, restarts workers, cancels jobs and clears queues. A change that concerns workers
- * increments the control version, a counter that each worker compares with the last value it saw. A
- * restart request also increments the generation, a counter that tells workers to restart.
- *
- * A cancelled job that is waiting becomes dead at once, and its failure hook (a job that runs its
- * failure callback) is pushed. For a reserved job, a cancel request is stored for its worker. A
- * hard request interrupts the handler, and a soft one does not.
+ * The Redis driver's operations for pausing queues, restarting workers, cancelling jobs and
+ * clearing queues. The work is done by control.lua, cancel.lua and clear.lua in scripts/. This file
+ * sends their arguments and reads their replies.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -28,7 +24,7 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     return pause;
 }
 
-/* An action of control.lua that differs from all JOBQ_CONTROL_* and changes nothing else. */
+/* An extra action of control.lua, besides JOBQ_CONTROL_*, for notify_workers(). */
 enum { INCREMENT_VERSION = 4 };
 
 static void add_control_script(rds_store *store, const jobq_control *control)
@@ -40,6 +36,10 @@ static void add_control_script(rds_store *store, const jobq_control *control)
     jobq__redis_add_slice(&store->conn, control->attribution);
 }
 
+/* Performs params->action: a pause, a resume, a restart request, or only a read. It then fills
+ * `params` with the pauses in force, and with two counters that workers watch:
+ * - control_version increases with every change, which tells workers to read this state again.
+ * - generation increases with every restart request, which tells workers to restart. */
 int jobq__redis_control(void *handle, jobq_control *params)
 {
     rds_store *store = handle;
@@ -70,6 +70,12 @@ int jobq__redis_control(void *handle, jobq_control *params)
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
+
+/* A waiting job that is cancelled becomes dead at once. If it has a `failed` callback, cancel.lua
+ * also pushes a "failure hook", an internal job that runs the callback.
+ *
+ * A reserved job may be running, so it only gets a cancel request, on which its worker acts. A hard
+ * request interrupts the handler, and a soft one asks it to stop. */
 
 /* Whether `hook_queue` is `queue` itself, or the internal queue for its failure hooks, whose name
  * is the same with a one-byte prefix. Only these two are sure to share a Cluster hash slot. */
@@ -105,20 +111,22 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
     for (size_t i = 0; i < count; i++)
         argc += ARGS_PER_JOB +
                 (can_store_failure_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
+
     jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, &queue, 1, argc);
     jobq__redis_add_int(conn, options->only_waiting ? JOBQ_CANCEL_NONE : request);
-    jobq__redis_add_int(conn, options->reason);
-    jobq__redis_add_slice(conn, options->history);
-    jobq__redis_add_int(conn, options->deletes);
-    jobq__redis_add_int(conn, options->only_reserved);
-    jobq__redis_add_int(conn, options->withdraws);
-    jobq__redis_add_int(conn, options->skip_with_attachments);
+    jobq__redis_add_int(conn, options->reason);        /* the reason of death to store */
+    jobq__redis_add_slice(conn, options->history);     /* an entry for each dead job's history */
+    jobq__redis_add_int(conn, options->deletes);       /* delete jobs instead of making them dead */
+    jobq__redis_add_int(conn, options->only_reserved); /* leave waiting jobs alone */
+    jobq__redis_add_int(conn, options->withdraws);     /* remove earlier cancel requests instead */
+    jobq__redis_add_int(conn, options->skip_with_attachments); /* skip jobs with saved steps */
+
     for (size_t i = 0; i < count; i++) {
         const jobq_cancel_params *job = &jobs[positions[i]];
         const bool has_hook = can_store_failure_hook(store, job, queue);
 
         jobq__redis_add_slice(conn, job->id);
-        jobq__redis_add_int(conn, job->keep_ms > 0 ? job->keep_ms : 0);
+        jobq__redis_add_int(conn, job->keep_ms > 0 ? job->keep_ms : 0); /* 0 = keep forever */
         jobq__redis_add_int(conn, has_hook);
         if (has_hook)
             jobq__redis_add_item(store, job->failure_hook, /* may_replace */ false);
@@ -132,13 +140,14 @@ static int notify_workers(rds_store *store)
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* On a Cluster cancel.lua cannot write store-wide keys. The client therefore registers the ids of
- * the failure-hook jobs and schedules the maintenance that later deletes the cancelled jobs. */
+/* On a Cluster, cancel.lua cannot write store-wide keys, which are in another hash slot. This
+ * function makes those writes beforehand. */
 static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jobs, size_t count,
                                   const rds_names *queues)
 {
     size_t hooks = 0;
 
+    /* Record the queue of each failure hook, so that the hook can be found by its id. */
     for (size_t i = 0; i < count; i++)
         hooks += jobs[i].failure_hook != NULL;
     if (hooks > 0)
@@ -146,6 +155,8 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jo
     for (const jobq_cancel_params *job = jobs; job < jobs + count; job++)
         if (job->failure_hook)
             jobq__redis_add_registration(store, job->failure_hook->queue, job->failure_hook->id);
+
+    /* Have maintenance visit each queue, to delete the dead jobs when their retention ends. */
     for (size_t i = 0; i < queues->count; i++)
         if (i == 0 || !jobq__slice_equal(queues->names[i], queues->names[i - 1]))
             jobq__redis_schedule_maintenance(store, queues->names[i]);
@@ -197,6 +208,9 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
+/* Deletes one batch of a queue's waiting jobs, and sets params->more if others may remain. With
+ * keeps_attached, it deletes nothing if any job has saved steps or signals, because the caller must
+ * read those first. */
 int jobq__redis_clear(void *handle, jobq_clear_params *params)
 {
     rds_store *store = handle;

@@ -16,9 +16,12 @@ typedef struct {
     int64_t source, target;
 } queue_ids;
 
-/* Takes a waiting job out of the source queue, and returns its share of the concurrency limits
- * there (its admission). Waiting for a limit can have raised the due time by which the job is
- * ordered, so that is set back to `available_at_ms`. */
+/* Takes a waiting job out of the source queue. If the job has passed a concurrency limit there (it
+ * was "admitted"), this frees its place in that limit.
+ *
+ * Jobs are ordered by due time, and an admission sets that to the current time. The first job of a
+ * customer could thus end up behind the second in the target. The due time of an admitted or
+ * blocked job is therefore set back to `available_at_ms`, which the caller has chosen. */
 static int remove_from_source(sqlite_store *store, int64_t seq, int64_t state,
                               int64_t available_at_ms)
 {
@@ -45,9 +48,13 @@ static int add_to_target(sqlite_store *store, int64_t seq, int64_t state, queue_
                                         state == JOBQ_DELAYED ? ENTRY_DELAYED : ENTRY_READY);
 }
 
-/* Moves the job change->ids[i], or stores in change->results[i] why it cannot be moved. Returns an
- * error only if the database fails. The fence is the job's delivery count as the caller read it,
- * which reveals whether the job has run since. */
+/* Moves the job change->ids[i], and sets change->results[i] to 0 or to why it cannot be moved:
+ * - JOBQ_ENOTFOUND: it is gone or in another state. Or it has attachments, and has run again since
+ *   the caller read its delivery count (change->fences[i]).
+ * - JOBQ_EPENDING: it waits for another job's unique key, or another job waits for its key.
+ * - JOBQ_EEXISTS: its unique key is in use in the target.
+ *
+ * Returns an error only if the database fails. */
 static int move_job(sqlite_store *store, const jobq_queue_change *change, queue_ids queues,
                     size_t i)
 {

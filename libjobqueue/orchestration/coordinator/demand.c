@@ -130,7 +130,7 @@ static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *recor
 
 /* Sets `hold` in the fetched jobs of the transaction's queue that must not start. If the queue's
  * rules are unreadable, none may start. */
-static void mark_held_jobs(jobq__txn *txn, jobq_batch *fetched)
+static void mark_held_in_queue(jobq__txn *txn, jobq_batch *fetched)
 {
     jobq__shared_rules rules;
     bool are_rules_loaded = false, are_rules_readable = false;
@@ -151,7 +151,7 @@ static void mark_held_jobs(jobq__txn *txn, jobq_batch *fetched)
     }
 }
 
-int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch)
+int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch)
 {
     int rc = 0;
 
@@ -162,7 +162,7 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch)
         if (!(fetch->status[i].flags & JOBQ_QUEUE_SELECTIVE))
             continue;
         jobq__txn_init(&txn, store, fetch->queues[i]);
-        mark_held_jobs(&txn, fetch->out);
+        mark_held_in_queue(&txn, fetch->out);
         rc = txn.error;
         jobq__txn_free(&txn);
     }
@@ -265,7 +265,7 @@ int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_
     bool should_repeat = false;
 
     if (rc >= 0)
-        rc = jobq__match_rules(store, &fetch);
+        rc = jobq__mark_held_jobs(store, &fetch);
     if (rc == 0 && batch.first) {
         should_repeat = is_mostly_held(&batch);
         count_pushes(metrics, queue, &fetch);

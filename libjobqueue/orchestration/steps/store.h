@@ -25,20 +25,23 @@
 /* A step that this run has begun. */
 typedef struct jobq__begun_step {
     const char *name;
-    int64_t occurrence; /* how many steps of this name the run has begun before */
-    size_t handle;      /* how many steps of any name it has begun before */
-    jobq_slice key;     /* of its attachment */
-    bool is_stored;     /* `record` was read from the store or saved */
-    bool has_undo;
-    bool must_store_undo; /* the next write must add the record of that undo */
+    int64_t occurrence;   /* how many steps of this name the run has begun before */
+    size_t handle;        /* its index among all of this run's steps */
+    jobq_slice key;       /* the key under which `record` is stored */
+    bool is_stored;       /* `record` was read from the store or saved */
+    bool has_undo;        /* the handler has given the step an undo */
+    bool must_store_undo; /* the undo has no record yet; the step's next write adds one */
     bool is_caught;       /* the handler has said that it caught the step's failure */
-    /* A new step starts with a record in the state RUNNING. */
+
+    /* The step's state, and its result or error. A new step starts in the state RUNNING. */
     jobq__step_record record;
     char *cursor; /* the progress that the step's function last saved, such as a row number */
     size_t cursor_capacity;
+
     /* While the step's function runs: */
     const char *where;              /* the text `step "name"`, for messages */
     int64_t timeout_ms, backoff_ms; /* its timeout, and the delay after an interruption */
+
     /* Links in the run's lists of failed and of running steps. */
     struct jobq__begun_step *next_failed, *next_running;
 } jobq__begun_step;
@@ -51,16 +54,19 @@ int jobq__steps_load(jobq_job *job);
 jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key);
 /* Returns the step with this handle, or NULL. */
 jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle);
-/* Sets and returns the error for a record that cannot be decoded. */
+/* Sets and returns the error for an undecodable record, such as that of the "step" (`what`) named
+ * "charge" (`name`). */
 int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name);
-int64_t jobq__steps_now(const jobq_job *job); /* the store's clock */
-/* jobq__steps_now extrapolates from the time in the store's last reply, so it can be behind by the
- * duration of that call. Returns the duration in milliseconds. */
+
+/* Estimates the store's current time in milliseconds, from the time in its last reply. */
+int64_t jobq__steps_now(const jobq_job *job);
+/* Returns by how many milliseconds that estimate can be behind: the duration of the last call. */
 int64_t jobq__steps_clock_lag(const jobq_job *job);
 
 /* ---- running a step -------------------------------------------------------------------------- */
 
-/* Called when the handler reaches a step. step_out->state tells the caller what to do:
+/* Called when the handler reaches a step. Sets *begun_out, which the functions below take,
+ * and *step_out, the public description of the step. Its state tells the caller what to do:
  *
  *     RUNNING    Run the step, which has no outcome yet.
  *     UNDO       Run the step's undo, because the step failed and the handler caught the failure.
@@ -68,14 +74,15 @@ int64_t jobq__steps_clock_lag(const jobq_job *job);
  *                Only in this case is *begun_out left unchanged.
  *     any other  Replay the stored outcome in *step_out.
  *
- * If step A has failed and the handler goes on to a new step B, it has caught the failure.
- * Beginning B therefore stores A's failure as final, so that every later run takes the same
- * path. */
+ * Suppose that "charge" fails, and the handler catches the exception and begins the new step "send
+ * invoice". A retry of the job must not charge the customer as well. Beginning a new step therefore
+ * makes the earlier failure final: every later run replays it, and so takes the same path. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out);
 /* Returns the job's retry and timeout settings, overridden by a step's `options` (may be NULL). */
 jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo);
-/* Notes that a step's function starts or has ended, and restarts the job's timeout to match. */
+/* Notes that a step's function starts or has ended. This restarts the timeout, with the step's
+ * value while the function runs, and with the job's own afterwards. */
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running);
 /* Whether an earlier run may have crashed or been killed inside this RUNNING step's function. */
 bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step);
@@ -91,18 +98,25 @@ typedef struct {
      * prevents the reset, for example when the same cursor is saved twice. */
     bool is_repetition;
     jobq_kv other; /* another attachment to write; a NULL value deletes it */
-    /* Set before suspending the job. The store wakes the job when this key is written. */
+    /* The key that the job is about to wait for, such as that of the signal "approved". Once the
+     * job is suspended, the store wakes it when this key is written. */
     jobq_slice awaited;
-    jobq_slice awaited_value; /* output: the value of `awaited` if it exists already */
+    /* Output: the value of that key if it exists already, in which case the job need not wait. */
+    jobq_slice awaited_value;
 } jobq__step_write;
 
 /* Checks the size limit of the job's steps, and writes. Retries after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
-/* Applies any number of writes in order. The steps must be loaded again afterwards. */
+/* Writes any number of attachments in order. The cache is not updated, so call jobq__steps_load
+ * afterwards. */
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count);
-/* Corrects the counters of a job that is fetched after a crash. If the crashed run stored a step,
- * it earned a reset of the job's tries, but died before saving the counters. This applies the
- * reset. A crash inside a step's function counts against the step's tries instead of the job's.
+
+/* Corrects the counts of failures and crashes of a job that is fetched after a crash.
+ *
+ * Storing a step resets these counts, but only in memory until the run ends. Suppose that runs 1
+ * and 2 fail, and run 3 stores a step and then crashes. The store still has the two failures, which
+ * this function removes from *counters. If the worker died inside a step's function, it also
+ * removes that crash, which uses a try of the step instead.
  *
  * Ignores store errors, and reads nothing for a job without crashes. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
@@ -115,22 +129,23 @@ int jobq__steps_read_signals(jobq_job *job);
 /* Sets *out to the key of the oldest unconsumed signal of this name. If there is no such signal, it
  * is the key that the next one will get. */
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out);
-/* A job can await only one key, but may want either "approved" or "rejected". Every signal
- * therefore also writes a numbered "arrival" key. Sets *out to the first such key that is not in
- * the cache. */
+/* Sets *out to a key that the next signal of any name will write, besides its own. A job can await
+ * only one key, so it awaits this one to wait for either "approved" or "rejected". */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
-/* Suspends the job until `due_at_ms` (0 = no limit), or until the key that the last write awaited
- * is written. Without such a key, the job is due at once. */
+/* Suspends the job, and sets step_out->state to SUSPENDED. To make the job wait, first call
+ * jobq__steps_write with `awaited`. The job then runs again when that key is written, or at
+ * `due_at_ms` at the latest (0 = no limit). Without an awaited key, it can run again at once. */
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);
 /* Suspends the job and returns true if its worker is stopping or it is cancelled. */
 bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
 
 /* ---- undos ----------------------------------------------------------------------------------- */
 
-/* Computes the state of the job's undos from the cache. */
+/* Summarizes the job's undos from the cache, for example how many are pending (undos.h). */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out);
-/* To undo a job, its handler runs again, but no step's function does. Such a run calls this instead
- * of jobq__steps_begin, to only read the step's record. */
+/* Undos are functions that the handler passes along with its steps. To undo a job, the handler must
+ * therefore run again, but without executing any step. Such a run calls this instead of
+ * jobq__steps_begin, to only read the step's record. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out);
 /* Replaces step->key and step->record by those of the undo, which then runs like a step. */

@@ -210,7 +210,7 @@ static int check_fetched_jobs(jobq__scheduler *scheduler, jobq_exchange *exchang
     int rc = jobq__deferred_refetch(scheduler->store, exchange);
 
     if (rc >= 0) /* mark the jobs to which a pause or limit applies */
-        rc = jobq__match_rules(scheduler->store, exchange);
+        rc = jobq__mark_held_jobs(scheduler->store, exchange);
     if (rc < 0) /* the caller drops the fetched jobs, but they are still reserved */
         scheduler->reconcile->needed = true;
     return rc;

@@ -502,7 +502,7 @@ static void fetch_jobs(worker *w)
                               .out = &batch};
 
     assert_ok(jobq__store_exchange(sim.queue->store, &exchange));
-    assert_ok(jobq__match_rules(sim.queue->store, &exchange));
+    assert_ok(jobq__mark_held_jobs(sim.queue->store, &exchange));
     jobq__demand_measure(&exchange, &demand);
     for (const jobq_record *record = batch.first; record; record = record->next)
         hold_job(w, record, status.flags);

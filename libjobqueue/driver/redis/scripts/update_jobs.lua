@@ -6,18 +6,19 @@
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    JOBQ_UPDATE_*
 --   ARGV[2]    the states to act on, one bit each
---   ARGV[3]    1 to leave out the jobs that have attachments or belong to a chain or batch
+--   ARGV[3]    1 to skip the jobs for which the caller has more to clean up: those that have
+--              attachments (saved step results and signals) or belong to a chain or batch
 --   ARGV[4]    1 for a dry run
---   ARGV[5]    1 if a retry deletes the attachments (the job's saved step results and signals)
+--   ARGV[5]    1 if a retry deletes the attachments, so that the job starts from the beginning
 --   ARGV[6]    the number of jobs
 --   ARGV[7..9] the header, body and history entry of an edit; empty if there is none
---   ARGV[10..] the ids, and then optionally the fence (total number of deliveries) of each as the
---              caller read it; a job that has run since then counts as not found
+--   ARGV[10..] the ids, and then optionally how often each job had been delivered to a worker when
+--              the caller read it; a job that has run since then counts as not found
 --
 -- Returns one result per id:
 --   0               success
 --   JOBQ_ENOTFOUND  there is no such job in the given states
---   JOBQ_EPENDING   it was left out because of ARGV[3]
+--   JOBQ_EPENDING   it was skipped because of ARGV[3]
 --   JOBQ_ELIMIT     it cannot be retried, because its retention has ended
 --   JOBQ_EEXISTS    another job owns its unique key
 --   JOBQ_EINVAL     it cannot run now, because it waits for an attachment, such as a signal
@@ -41,18 +42,22 @@
 --- @include "includes/streams"
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
-local only_plain, dry_run, drops_attachments = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
+local skips_jobs_needing_cleanup, dry_run, drops_attachments =
+    ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
 local FIRST_ID_ARG = 10
-local first_fence_arg = FIRST_ID_ARG + tonumber(ARGV[6])
-local ids = {unpack(ARGV, FIRST_ID_ARG, first_fence_arg - 1)}
-local fences = {unpack(ARGV, first_fence_arg)}
+local first_deliveries_arg = FIRST_ID_ARG + tonumber(ARGV[6])
+local ids = {unpack(ARGV, FIRST_ID_ARG, first_deliveries_arg - 1)}
+local known_deliveries = {unpack(ARGV, first_deliveries_arg)}
 local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
 -- The unique keys of the jobs retried so far. A dry run does not store them, but must still report
 -- a conflict if two of the given jobs have the same key.
 local acquired_keys = {}
 
--- Returns the job with the group (such as "tenant-1") with which it was pushed. The stored name may
--- have a suffix for the pauses and limits that applied to the job, which may have changed since.
+-- ---- the actions -------------------------------------------------------------------------------
+
+-- Returns the job with the group with which it was pushed, such as "tenant-1". If a pause or limit
+-- applied to the job, a suffix that names it was appended to the group. A retry drops the suffix,
+-- because the pauses and limits may have changed since.
 local function with_pushed_group(job, id)
     local group = group_of(job)
     local separator = group and group:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
@@ -120,6 +125,8 @@ local function run_now(id, record)
     return 0
 end
 
+-- ---- finding a job -----------------------------------------------------------------------------
+
 -- Whether XPENDING lists any entry of the stream. Only such an entry can be a reserved job.
 local has_pending = memoize(function(stream) return pending_counts(stream)[1] ~= nil end)
 
@@ -133,9 +140,9 @@ local function read_ready(location)
     end
 end
 
--- Returns a job's total number of deliveries. A stream entry cannot be updated, so its `meta` lacks
--- the deliveries of the entry itself, which Redis counts.
-local function fence_of(found)
+-- Returns how often a job from read_job() has been delivered, which its metadata calls `fence`. A
+-- stream entry cannot be updated, so the deliveries since it was added come from XPENDING.
+local function total_deliveries(found)
     if not found.location then
         return decode_meta(found.meta).fence
     end
@@ -160,20 +167,25 @@ local function read_job(id, encoded_record, location)
     return record
 end
 
-local function is_selected(found, max_fence)
+-- Whether the job is in one of the requested states, and has not run since the caller read it.
+local function is_selected(found, max_deliveries)
     local has_state = has_flag(states, 2 ^ reported_state(found, now))
-    return has_state and (not max_fence or fence_of(found) <= tonumber(max_fence))
+    return has_state and (not max_deliveries or total_deliveries(found) <= tonumber(max_deliveries))
 end
 
+-- ---- main --------------------------------------------------------------------------------------
+
+-- Retries and "run now" are applied one by one. Deletions are collected, and applied together.
 local records = call('HMGET', queue .. ':jobs', unpack(ids))
 local locations = call('HMGET', queue .. ':ids', unpack(ids))
-local attached = call('HMGET', queue .. ':attached', unpack(ids))
+local has_attachments = call('HMGET', queue .. ':attached', unpack(ids))
 local results, to_delete = {}, {}
 for i, id in ipairs(ids) do
     local found = read_job(id, records[i], locations[i])
-    if not found or not is_selected(found, fences[i]) then
+    if not found or not is_selected(found, known_deliveries[i]) then
         results[i] = JOBQ_ENOTFOUND
-    elseif only_plain and (attached[i] or is_journaled(found.job)) then -- see ARGV[3]
+    elseif skips_jobs_needing_cleanup and (has_attachments[i] or is_journaled(found.job)) then
+        -- A "journaled" job is one that reports its end to a chain or batch.
         results[i] = JOBQ_EPENDING
     elseif action == JOBQ_UPDATE_DELETE then
         found.id = id

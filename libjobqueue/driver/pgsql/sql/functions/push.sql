@@ -1,17 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- The stored functions that insert jobs:
+-- The stored functions that insert jobs. The driver calls one of these:
 --
---   push_plain          the fast path for one job without special options
---   push_single         any one job
---   push_items          a batch
---   push_one            the insert and conflict handling that push_single and push_items share
---   push_failure_hooks  the internal jobs that run `failed` callbacks
---   push_message        a push in the application's own transaction
---   add_message         a request in such a transaction, which a worker carries out later
+--   push_plain    the fast path for one job without special options
+--   push_single   any one job
+--   push_items    a batch
+--   push_message  one job in the application's own transaction; a wrapper of push_single
 --
--- A job is a row of `job`, and an entry that makes it ready, delayed or blocked. A due job that has
--- a group, such as a tenant, is blocked until the group's limits let it run.
+-- push_single and push_items share the helper push_one, which inserts a row and handles conflicts.
+--
+-- A waiting job has a row in `job`, and an "entry": a row in the table `ready`, `delayed` or
+-- `blocked`. A due job that has a group, such as a tenant, is blocked until its limits let it run.
 --
 -- Among the {LIVE} (unfinished) jobs of a queue, only one can own a unique key. Another may wait
 -- for the key, and then has a `predecessor`. The `result` of a push is one of:
@@ -24,7 +23,10 @@
 -- `@.` stands for the schema, and ENTRY_POINT sets the search path and planner options. The other
 -- names in braces are constants. See ../queries/common.sql.
 
--- Returns when a job is due. `due` is 0 for now, a time, or a negated delay.
+-- ---- helpers -----------------------------------------------------------------------------------
+
+-- Returns when a job is due. `due` is 0 for now, positive for a Unix time in milliseconds, or
+-- negative for a delay: -5000 means in five seconds.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
@@ -37,8 +39,10 @@ $$;
 --   is_tracked:   the job's result is kept
 --   job_dedup_ms: how long the id stays taken after the job has ended
 --   remaining:    the free capacity of the queue, or NULL for unlimited
---   max_wait:     NULL makes a taken unique key a conflict. Otherwise the push replaces the key's
---                 owner, as in debouncing, and postpones it by at most this long (0 = no limit).
+--   max_wait:     what to do if another job owns the unique key:
+--                   NULL  keep that job, and report a conflict
+--                   0     replace that job, as in debouncing
+--                   > 0   replace it, but postpone it by at most this many milliseconds in total
 CREATE OR REPLACE FUNCTION @.push_one(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
@@ -88,7 +92,8 @@ BEGIN
         IF result IS NULL AND remaining <= 0 THEN
             result := {EFULL};
         END IF;
-        -- Try again after NULL, and after PUSH_RETRY, with which replace() reports a race.
+        -- The loop continues if replace() has lost a race (PUSH_RETRY), and also if there is no
+        -- result yet, because a comparison with NULL is not true.
         IF result <> {PUSH_RETRY} THEN
             RETURN;
         END IF;
@@ -96,6 +101,8 @@ BEGIN
     RAISE serialization_failure
         USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
 END $$;
+
+-- ---- pushing one job ---------------------------------------------------------------------------
 
 -- Pushes one job with push_one(), counts it against the queue's capacity, and wakes a worker.
 -- from_application says that the call is part of the application's own transaction.
@@ -112,8 +119,8 @@ DECLARE
     remaining bigint := @.remaining_capacity(queue_name, 1);
     pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
         due_at, key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms,
-        -- When an application creates a flow in its transaction, the capacity is checked first.
-        -- The flow's (journaled) jobs are therefore pushed without a limit.
+        -- The free capacity, or NULL to ignore it. It is ignored for the jobs of a flow that the
+        -- application creates in its transaction, because it was checked for the whole flow.
         CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
 BEGIN
     result := pushed.result;
@@ -145,7 +152,8 @@ DECLARE
     new_seq bigint;
     has_listeners boolean;
 BEGIN
-    -- A delayed job, or one for a queue with a capacity, is left to push_single().
+    -- This inserts nothing for a delayed job or a queue with a capacity. push_single() then takes
+    -- over, with NULL for `key` and `max_wait`.
     INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
     SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
     WHERE due = 0 AND NOT EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name)
@@ -163,18 +171,21 @@ BEGIN
     RETURN {PUSH_STORED};
 END $$;
 
+-- ---- pushing a batch ---------------------------------------------------------------------------
+
 -- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
+-- It first tries one INSERT for all items, and falls back to calling push_one() for each.
 --
 -- The arrays are parallel, and hold the arguments of push_one() for each item, except that:
 -- - a value that all items share, such as the queue, may be passed as an array of one element;
 -- - an item is due at times[i] or, if that is 0, after delays[i];
 -- - `delays`, `times` and `dedups_ms` may be empty, and `max_waits` NULL, if no item uses them;
--- - `flags` holds the ITEM_* bits.
+-- - `flags` has the bits ITEM_JOURNALED, ITEM_TRACKED and ITEM_IGNORES_CAPACITY.
 --
 -- check_keys_first avoids a lock wait. Suppose that an application has completed a unique job in a
 -- transaction that is still open. An INSERT with the same key would wait for that transaction, so
--- this option looks the key up first and reports a conflict at once. kv_commit() uses the option,
--- because no schedule of the queue can fire and no blocked job can start while it waits.
+-- this option looks the key up first and reports a conflict at once. It is for the pushes of
+-- schedules and flows (kv_commit), where a wait would hold up all schedules and limits of a queue.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
@@ -184,6 +195,7 @@ CREATE OR REPLACE FUNCTION @.push_items(
 DECLARE
     now_ms bigint := @.now_ms();
     has_delays boolean := delays <> '{}' OR times <> '{}';
+    -- The due time to announce to idle workers.
     earliest bigint := now_ms;
     -- The value that all items share, or NULL if each item has its own.
     common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
@@ -198,7 +210,7 @@ DECLARE
     -- The inserted jobs that are due, but must wait for the limits of their group.
     seqs_to_block bigint[];
     item_flags smallint;
-    -- The batch's queues that have a capacity.
+    -- The batch's queues that have a capacity (a maximum number of jobs).
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
@@ -239,7 +251,8 @@ BEGIN
                 INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
                 SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
-            -- A batch without delays and groups needs neither value, and skips this scan.
+            -- Find the earliest due time and the jobs to block. The WHERE clause skips this scan
+            -- for a batch without delays and groups.
             SELECT coalesce(min(n.available_at), now_ms),
                 array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
             INTO earliest, seqs_to_block FROM inserted n WHERE has_delays OR has_groups;
@@ -314,10 +327,13 @@ END $$;
 
 -- Inserts failure hooks, the internal jobs that run the `failed` callbacks of dead jobs.
 --
--- A request that makes jobs dead brings their hooks along, flattened into two arrays. Each hook has
--- HOOK_NUMBERS elements of `numbers` and HOOK_STRINGS elements of `strings`, and the other HOOK_*
--- constants are offsets into these. HOOK_POSITION holds the position of the hook's job in the
--- request. `positions` lists the jobs that really became dead, and only their hooks are inserted.
+-- The driver sends the hooks along with a request that may make jobs dead. Suppose that it cancels
+-- three jobs, but the second is already done. `positions` then lists the positions of the first and
+-- third in the request, and only the hooks with such a HOOK_POSITION are inserted.
+--
+-- The hooks are flattened into two arrays. Each hook has HOOK_NUMBERS consecutive elements of
+-- `numbers` and HOOK_STRINGS of `strings`. The other HOOK_* constants are the offsets of its
+-- fields.
 CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
@@ -341,6 +357,8 @@ BEGIN
     HAVING count(*) > 0;
 END $$;
 
+-- ---- in the application's transaction ----------------------------------------------------------
+
 -- Leaves a message in the table `journal`, which a worker processes after the application's
 -- transaction has committed. With a job_id, the message asks the worker to push that job or send it
 -- a signal. Returns job_id and 'stored'.
@@ -355,15 +373,17 @@ BEGIN
     result := 'stored';
 END $$;
 
--- Pushes a job that is already encoded, in the application's transaction. It is unrelated to
--- add_message(): message_id is the job's id. Returns that id and 'stored', 'duplicate' or 'full'.
+-- Inserts the job with the id message_id at once. Returns that id and 'stored', 'duplicate' or
+-- 'full'.
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
     dedup_ms bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    -- The formula converts the priority to a rank, as jobq__sql_rank() does in C.
+    -- The formula converts the priority to a rank, as jobq__sql_rank() does in C. The NULLs are
+    -- `key` and `max_wait`: a unique key would stay locked until the application commits, so a job
+    -- that has one goes through add_message() instead.
     pushed record := @.push_single(message_id, queue, name, version,
         2 * ({TOP_PRIORITY} - priority) + 1, due, NULL, header, body, NULL, job_group,
         is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);

@@ -1,17 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- The application executes tx_push and tx_done in its own transaction, to push or complete a job.
--- They insert into views whose triggers do the work (../views.sql). The casts are for clients that
--- bind every value as a string.
---
--- A reservation is identified by the job's primary key (seq) and a random number (nonce).
+-- The statements that run on the application's own connection, so that jobs are pushed or completed
+-- atomically with the application's data. The casts are for clients that bind every value as a
+-- string.
+
+-- ---- pushing and completing a job --------------------------------------------------------------
+
+-- SQLite has no stored procedures, so these insert into views whose triggers do the work
+-- (../views.sql).
 
 -- name: tx_push
 -- Returns the job's id and a result such as 'stored' or 'duplicate'. The less obvious parameters:
 -- - :replaces overwrites a job with the same unique key, but cannot postpone it beyond :max_wait_ms
 --   after its first push.
 -- - :journaled reports the job's end to its batch or chain.
--- - :deferred ignores the queue's capacity and always reports 'stored'.
+-- - :deferred marks a push that PostgreSQL and MySQL would apply only after the commit. To behave
+--   like them, SQLite ignores the queue's capacity and always reports 'stored'.
 -- - :tracked keeps the job's result, and :dedup_ms keeps its id in use after it ends.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
 -- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
@@ -30,18 +34,19 @@ RETURNING (SELECT job_id FROM jobqueue_push_result) AS id,
     (SELECT result FROM jobqueue_push_result) AS result;
 
 -- name: tx_done
--- With :tombstone, the done job is kept without its body, to detect a repeated push of its id.
+-- Completes a reserved job, and keeps it for :keep_ms. The reservation is identified by the job's
+-- primary key (:seq) and a random number (:nonce). With :tombstone, the job is kept without its
+-- body, only to detect a repeated push of its id.
 -- params: seq, nonce, keep_ms, result, history, tombstone
 INSERT INTO jobqueue_done (seq, nonce, keep_ms, result, history, tombstone) VALUES (
     CAST(:seq AS INTEGER), CAST(:nonce AS INTEGER), CAST(:keep_ms AS INTEGER),
     CAST(:result AS BLOB), CAST(:history AS BLOB), CAST(:tombstone AS INTEGER));
 
--- The library runs the remaining statements on the application's connection too, for example to
--- create a batch or send a signal (a message to a job) in its transaction (jobq_tx_dialect in
--- driver/interface.h). The state of batches is kept as key-value pairs in jobqueue_kv.
+-- ---- checking the connection, and locking ------------------------------------------------------
 
 -- name: tx_database_get
--- Finds out which file the connection uses. The first row is that of the main database.
+-- Lets the library check that the application is connected to the queue's file. The first row is
+-- that of the main database.
 PRAGMA database_list;
 
 -- name: tx_empty_begin
@@ -53,6 +58,8 @@ BEGIN;
 COMMIT;
 
 -- name: tx_savepoint
+-- An operation such as creating a batch takes several statements. If one fails, this savepoint lets
+-- the library undo the others without ending the application's transaction.
 SAVEPOINT jobqueue_push;
 
 -- name: tx_undo
@@ -67,6 +74,8 @@ RELEASE jobqueue_push;
 -- table: at most, it frees an unused page.
 PRAGMA main.incremental_vacuum(1);
 
+-- ---- queues ------------------------------------------------------------------------------------
+
 -- name: tx_queue_add
 -- params: queue
 INSERT INTO jobqueue_queue (name) SELECT name FROM (SELECT CAST(:queue AS TEXT) AS name) wanted
@@ -77,8 +86,13 @@ WHERE NOT EXISTS (SELECT 1 FROM jobqueue_queue q WHERE q.name = wanted.name);
 SELECT capacity FROM jobqueue_queue WHERE name = :queue;
 
 -- name: tx_size_get
+-- Returns how many jobs count against the queue's capacity.
 -- params: queue
 SELECT size FROM jobqueue_size WHERE queue = (SELECT id FROM jobqueue_queue WHERE name = :queue);
+
+-- ---- creating batches and chains ---------------------------------------------------------------
+
+-- Their state is kept as key-value pairs in jobqueue_kv.
 
 -- name: tx_key_get
 -- params: queue, key
@@ -100,17 +114,21 @@ INSERT INTO jobqueue_kv (queue, key, value) VALUES (
     (SELECT id FROM jobqueue_queue WHERE name = :queue), CAST(:key AS BLOB), CAST(:value AS BLOB))
 ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value WHERE value = CAST(:expected AS BLOB);
 
+-- ---- messages for workers ----------------------------------------------------------------------
+
 -- name: tx_message_add
--- Appends a message to the queue's event log, for a worker to process after the commit. The column
--- `mark` holds the time of sending.
+-- Appends a message to the queue's event log, for a worker to process after the commit. An example
+-- is a signal, a named value such as "approved" for the job :id. The column `mark` holds the time
+-- of sending.
 -- params: queue, id, data
 INSERT INTO jobqueue_journal (queue, kind, mark, job_id, data) VALUES (
     (SELECT id FROM jobqueue_queue WHERE name = :queue), {JOURNAL_MESSAGE},
     (SELECT now FROM jobqueue_clock), CAST(:id AS TEXT), CAST(:data AS BLOB));
 
 -- name: tx_job_queue_get
--- Finds the queue of a job that is not done, or of an unprocessed message about that job. Both
--- parameters are the job's id, because each may be used only once.
+-- Finds the queue to which a signal for a job must go: that of the job, unless it is done, or that
+-- of an unprocessed message about the job. :id and :message_id are both the job's id, because a
+-- statement for the application's connection may use each parameter only once.
 -- params: id, message_id
 SELECT (SELECT name FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead FROM (
     SELECT queue, state = {DEAD} AS is_dead FROM jobqueue_job

@@ -12,17 +12,20 @@
 --
 -- `seq` is a primary key, and `rank` is the priority as a sort key.
 
+-- ---- reporting a job's changes (step 3) --------------------------------------------------------
+
 -- fragment: new_admission
--- The job's flags after a change that clears all but :kept_flags and sets :added_flags. If
--- `admission` is 0, no limit counts the job, and the value stays 0.
+-- The job's flags after a change that clears all but :kept_flags and sets :added_flags. For
+-- example, a job that ends keeps none. A job that starts under a rate limit keeps all, and gains
+-- STARTED. A job without flags does not count against any limit, and gains none.
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
 
 -- name: insert_change
--- Writes one journal entry if there is something to report about a job that is not yet done:
--- - For limits: its flags change. This fills old_admission and new_admission.
--- - For batches and chains, whose jobs have `journaled` = 1: an :event has occurred, such as
---   JOB_EVENT_DEAD (0 means no event). This fills the columns from `event` on, which are otherwise
---   0 or NULL.
+-- Writes one journal entry about a job, if either of these is true:
+-- - Its flags are about to change. The limits need old_admission and new_admission.
+-- - It belongs to a batch or chain (`journaled` is 1), which must learn of an :event such as
+--   JOB_EVENT_DEAD (0 means no event). This is the test `journaled AND :event`. If it is false, the
+--   last five columns are 0 or NULL. :data is the result of a job that has succeeded.
 -- params: seq, kept_flags, added_flags, event, data
 INSERT INTO jobqueue_journal (
     queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
@@ -34,8 +37,11 @@ FROM jobqueue_job
 WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (journaled AND :event));
 
 -- name: set_admission
+-- Makes the change of flags that insert_change has reported.
 -- params: seq, kept_flags, added_flags
 UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
+
+-- ---- blocking (step 1) -------------------------------------------------------------------------
 
 -- name: keep_group_order
 -- Keeps new jobs from overtaking their group after the system clock was set back. If a job was
@@ -54,6 +60,8 @@ INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, s
 SELECT queue, group_name, rank - iif(admission, {RANKS}, 0), available_at, seq
 FROM jobqueue_job WHERE seq = :seq;
 
+-- ---- admitting (step 2) ------------------------------------------------------------------------
+
 -- name: first_blocked
 -- params: queue, group_name
 SELECT rank, available_at, seq FROM jobqueue_blocked
@@ -67,23 +75,26 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
     AND available_at = :available_at AND seq = :seq;
 
 -- name: admit_job
--- Admits the job that first_blocked has returned. Jobs are pushed with an odd rank, so `rank & ~1`
--- puts this one ahead of the jobs of its priority that have not waited for a limit.
+-- Admits the job that first_blocked has returned. Each priority has two ranks, such as 18 and 19,
+-- of which the lower runs first. Jobs are pushed with the odd one. `rank & ~1` gives this job the
+-- even one, because it has already waited for its turn.
 --
 -- The conditions after `seq` verify that this is still the blocked job, whose row may have been
--- deleted by hand. A blocked job has no flag except perhaps WATCHED, which the coordinator sets in
--- order to get a journal entry if the job is removed.
+-- deleted by hand. WATCHED is the only flag that a blocked job can have.
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
     AND state = {LIVE} AND admission IN (0, {ADMISSION_WATCHED});
 
 -- name: insert_shortfall
--- Reports that the group had :job_count fewer blocked jobs than the coordinator wanted to admit.
--- :flags and :mark are values from the coordinator's request, which the driver only hands back.
+-- Corrects the coordinator's count of admitted jobs. If it asks to admit 5 jobs, but 2 of them have
+-- been deleted meanwhile, this entry has a :job_count of 2. :flags and :mark are copied from that
+-- request, and only the coordinator interprets them.
 -- params: queue, group_name, flags, job_count, mark
 INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
 VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :job_count, :mark);
+
+-- ---- the coordinator's access to the journal ---------------------------------------------------
 
 -- name: insert_message
 -- Appends opaque data for the coordinator's next run.
@@ -97,7 +108,8 @@ SELECT seq, kind, group_name, old_admission, new_admission, event, reason, job_c
 FROM jobqueue_journal WHERE queue = :queue ORDER BY seq LIMIT :limit;
 
 -- name: get_arrivals
--- Returns the same columns as get_journal.
+-- Returns the number of newly blocked jobs of each group. Zeros and NULLs pad the rows to the
+-- columns of get_journal.
 -- params: queue, limit, after_group
 SELECT 0, {JOURNAL_ARRIVAL}, group_name, 0, 0, 0, 0, job_count, 0, NULL, NULL, NULL
 FROM jobqueue_arrival WHERE queue = :queue AND group_name > ifnull(:after_group, '')
