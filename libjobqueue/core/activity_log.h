@@ -6,7 +6,10 @@
  * An entry (jobq_activity in driver/interface.h) is identified by its kind, queue, time and label.
  * Its values are a few counters (`sums`), a maximum (`peak`) and some bytes (`data`). When several
  * workers write the same entry, the store adds the sums and keeps the greatest peak. The kind
- * determines what the values mean.
+ * determines what the values mean. For example, the SendMail jobs from 10:20 to 10:30:
+ *
+ *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
+ *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
  */
 #ifndef JOBQ_CORE_ACTIVITY_LOG_H
 #define JOBQ_CORE_ACTIVITY_LOG_H
@@ -15,58 +18,78 @@
 
 #include "driver/common.h"
 
-/* The kinds of entries. The numbers are stored. They skip JOBQ_ACTIVITY_METRICS, the kind of the
- * per-minute metrics (metrics.h), which driver/interface.h defines because drivers use it. */
+/* ---- kinds of entries ------------------------------------------------------------------------ */
+
+/* These numbers are stored, so they must not change. One more kind, JOBQ_ACTIVITY_METRICS, holds
+ * each queue's metrics per minute (metrics.h). driver/interface.h defines it, so its number is
+ * skipped here. */
 enum {
-    /* Recently completed jobs. The data is a list of their summaries (history.h). */
+    /* Recently completed jobs, which can thus be listed after their deletion (history.h).
+     * data: a summary of each job, with its id, name, times and arguments. */
     JOBQ__ACTIVITY_RECENT,
-    /* The attempts of one job name, which is the label, in the period that starts at the entry's
-     * time. The peak is the longest run time in microseconds. An empty label stands for the names
-     * beyond JOBQ_NAMES_PER_QUEUE. */
+
+    /* The attempts of one job name during JOBQ__NAME_PERIOD_MS.
+     * label: the name. If a queue has more than JOBQ_NAMES_PER_QUEUE, the rest share an empty one.
+     * sums: see below. peak: the longest run time in microseconds. */
     JOBQ__ACTIVITY_NAME,
-    /* The peak is the number of waiting and reserved jobs in the minute that starts at the entry's
-     * time. */
+
+    /* The size of the queue in one minute.
+     * peak: the number of waiting and reserved jobs. */
     JOBQ__ACTIVITY_BACKLOG,
-    /* The CPU time and memory of one job name, with the same time and label as its
-     * JOBQ__ACTIVITY_NAME entry. The peak is the memory in KB. */
+
+    /* The CPU time and memory of one job name. Time and label are as in JOBQ__ACTIVITY_NAME.
+     * sums: see below. peak: the memory in KB. */
     JOBQ__ACTIVITY_USAGE = JOBQ_ACTIVITY_METRICS + 1,
+
     /* The number of jobs and bytes in one day's JOBQ__ACTIVITY_RECENT entries (history.c). */
     JOBQ__ACTIVITY_TOTALS,
-    /* Accompanies a JOBQ__ACTIVITY_NAME entry that has failures. The peak is the time of the last
-     * one. The data is its job's id, a NUL byte and the error's class. The message stays with the
-     * job, so that it is masked and erased like the job. */
+
+    /* The last failure of one job name. Time and label are as in JOBQ__ACTIVITY_NAME.
+     * peak: when it happened. data: the job's id, a NUL byte and the error's class. The error's
+     * message is not copied here, because it must be masked and erased together with the job. */
     JOBQ__ACTIVITY_FAILURE,
+
     JOBQ__ACTIVITY_KINDS
 };
+
 /* Indexes into the sums of a JOBQ__ACTIVITY_NAME entry. RUNS counts the calls of the handler. */
 enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
 /* Likewise for JOBQ__ACTIVITY_USAGE: the number of measured attempts, and their CPU time. */
 enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
 
-/* Readers assume that a backlog sample holds for this many minutes, unless there is a newer one. */
+/* Not every minute has a JOBQ__ACTIVITY_BACKLOG entry. Readers fill a gap of up to this many
+ * minutes with the previous value. */
 enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
 /* The length of the period that a JOBQ__ACTIVITY_NAME entry covers. */
 enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
 
-/* An attempt whose outcome the store has confirmed. The history uses the same struct for its
- * summaries of completed jobs. A slice is absent if its pointer is NULL. */
+/* ---- the input of the statistics ------------------------------------------------------------- */
+
+/* Describes one finished attempt at a job. A worker fills it in once the outcome is stored, and
+ * passes it to jobq__metrics_count_outcome (metrics.h), which updates the statistics.
+ *
+ * A summary that is read back from a JOBQ__ACTIVITY_RECENT entry uses this struct too. A slice is
+ * absent if its pointer is NULL. */
 typedef struct {
-    jobq_slice queue, id, name, header, group; /* the last two may be absent */
-    /* A worker passes the encoded payload in `body`, if it still has it. A summary instead has
-     * `arguments`, the payload's named values (jobq__arguments_encode). */
+    jobq_slice queue, id, name, header, group; /* `header` (options) and `group` may be absent */
+    /* `body` is the encoded payload, if the worker still has it. A summary keeps only `arguments`,
+     * the named values to display, such as invoice=7 (jobq__arguments_encode). */
     jobq_slice body, arguments;
-    jobq_slice worker, error_class; /* the latter may be absent */
+    jobq_slice worker, error_class; /* `error_class` may be absent */
     jobq_counters counters;
     int64_t version, priority;
     int64_t tracked, dedup_ms; /* the options `track` and `idempotent_for` */
     int64_t payload_size;
-    int64_t history_mb;                  /* the option `history_size` */
+    int64_t history_mb; /* the option `history_size` */
+
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */
     bool has_error;                      /* an error was recorded, whatever the outcome */
-    jobq_usage usage;
+    jobq_usage usage;                    /* CPU time and memory */
 } jobq__ended_attempt;
+
+/* ---- writing entries ------------------------------------------------------------------------- */
 
 /* Sorts entries in the order that jobq__store_add_activity requires. */
 void jobq__activity_sort(jobq_activity *entries, size_t count);

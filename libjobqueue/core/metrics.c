@@ -232,9 +232,9 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
 
 /* Records the backlog (waiting and reserved jobs) of each queue whose sample is due, and returns
  * when to call again. So that the caller can do other work, this returns the current time
- * after SAMPLING_MAX_MS or, with `one_step`, as soon as one queue has needed the store. */
+ * after SAMPLING_MAX_MS or, with `one_queue`, as soon as one queue has needed the store. */
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
-                                      const jobq_slice *queues, size_t count, bool one_step)
+                                      const jobq_slice *queues, size_t count, bool one_queue)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
     int64_t next_ms = now_ms + MINUTE_MS;
@@ -246,7 +246,7 @@ int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store 
             jobq__activity_sample_backlog(&buffer->activity, store, queues[i], now_ms);
         const bool has_used_store = buffer->activity.sample_steps > steps_before;
 
-        if (has_used_store && (one_step || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
+        if (has_used_store && (one_queue || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
             return now_ms;
         next_ms = due_ms < next_ms ? due_ms : next_ms;
     }

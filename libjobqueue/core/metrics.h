@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Buffers metrics by queue and minute, so that a consumer writes them about once a second instead
- * of once per job. Metrics are best effort: the buffer is lost if the process dies.
+ * Collects a worker's metrics in memory, so that it writes them to the store about once a second
+ * instead of once per job. Metrics are best effort: the buffer is lost if the process dies.
+ *
+ * The worker calls the jobq__metrics_count_* functions as it processes jobs, and
+ * jobq__metrics_buffer_flush whenever jobq__metrics_flush_is_due says so.
+ *
+ * Parameters named `now_ms` are on the store's clock, and `mono_ms` is the local monotonic clock.
  */
 #ifndef JOBQ_CORE_METRICS_H
 #define JOBQ_CORE_METRICS_H
@@ -12,51 +17,74 @@
 #include "core/job/retry.h"
 #include "driver/driver.h"
 
-/* The number of counters in a jobq_metrics: two total times, the event counts and two histograms.
- *
- * They are stored in the activity log (activity_log.h), whose entries hold only four counters each.
- * The entry with the label 0 has counters 0 to 3, that with the label 1 has counters 4 to 7, and so
- * on. An entry whose counters are all 0 is left out. */
+/* ---- the counters ---------------------------------------------------------------------------- */
+
+/* To be stored and read back, a jobq_metrics is treated as a flat list of this many counters: the
+ * total run time and wait time, the counts of events such as "done" and "failed", and the buckets
+ * of the histograms of run times and wait times. */
 enum { JOBQ__METRIC_COUNTERS = 2 + JOBQ_METRICS + 2 * JOBQ_RUN_BUCKETS };
-/* Returns the counter with this number, or NULL if there is none. */
+/* Returns the field at position `number` of that list, or NULL beyond its end. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number);
 
+/* ---- the buffer ------------------------------------------------------------------------------ */
+
+/* The metrics of one queue in one minute. */
 typedef struct {
     jobq_slice queue;
     jobq_metrics metrics;
 } jobq__metrics_cell;
 
+/* All that has been counted but not written yet. Zero-initialise it. */
 typedef struct {
-    jobq__metrics_cell *cells; /* one per queue and minute; `names` owns the queue names */
+    jobq__metrics_cell *cells;
     size_t count, capacity;
-    size_t last_push_cell, last_outcome_cell; /* indexes of the cells used last */
-    int64_t flush_at_ms;                      /* time of the next flush; 0 if none is scheduled */
+    size_t last_push_cell, last_outcome_cell; /* indexes that a lookup tries first */
+    int64_t flush_at_ms;                      /* monotonic; 0 if no flush is scheduled */
     int64_t fork_generation; /* keeps a forked child from flushing its parent's counts */
-    jobq__arena names;
+    jobq__arena names;       /* owns the cells' queue names */
     jobq__activity activity; /* the dashboard's other statistics; flushed with the cells */
-} jobq__metrics_buffer;      /* zero-initialise */
+} jobq__metrics_buffer;
 
-/* Counts a push when the job is first delivered. `now_ms` is on the store's clock. Nothing is
- * counted for the internal queues that hold `failed` callbacks, if memory runs out, or if 2048
- * cells are already waiting. */
+/* ---- counting -------------------------------------------------------------------------------- */
+
+/* Nothing is counted if the buffer is full or memory runs out, nor for the internal queues that
+ * hold `failed` callbacks. */
+
+/* Counts a push under the minute of `enqueued_at_ms`. The process that pushes does not call this:
+ * the worker does, when it receives the job for the first time. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
-/* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision. */
+
+/* Counts a finished attempt, after its outcome has been stored. `disposition` says what happens to
+ * the job next, such as a retry. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
                                  jobq_outcome outcome, const jobq__disposition *disposition);
-/* Counts and stores the backlog (waiting and reserved jobs) of each queue whose sample is due.
- * Returns the monotonic time at which to call again. So as not to hold up the caller, it returns
- * early after 50 ms or, with `one_step`, after the first queue for which it has used the store. */
-int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
-                                      const jobq_slice *queues, size_t count, bool one_step);
+
 /* Returns how long a job had been ready when it was delivered at `now_ms`. */
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
-/* Schedules a flush unless one is scheduled, and returns its monotonic time. Returns 0 if the
- * buffer is empty. */
+
+/* ---- writing to the store -------------------------------------------------------------------- */
+
+/* Records the queues' backlogs (waiting and reserved jobs) for the dashboard, skipping those that
+ * were measured recently. Returns the monotonic time at which to call again.
+ *
+ * The caller cannot start jobs while this waits for the store. The remaining queues are
+ * therefore left to the next call after 50 ms or, with `one_queue`, after one has been queried. */
+int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
+                                      const jobq_slice *queues, size_t count, bool one_queue);
+
+/* Returns the monotonic time of the next flush, or 0 if the buffer is empty. If no flush is
+ * scheduled yet, this schedules one in a second. */
 int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms);
+/* Whether that time has come. */
 bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms);
-/* Writes one batch to the store. Counts are kept for a retry only if they were not applied. */
+
+/* Writes up to 256 cells and removes them from the buffer. Returns 0 or an error code. A failed
+ * write is normally repeated by the next flush. If it may have succeeded, as when the reply was
+ * lost, the cells are dropped, so that no job is counted twice. */
 int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store);
-void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer); /* the buffer can be reused */
+
+/* Discards the contents. The buffer can be used again. */
+void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer);
 
 #endif

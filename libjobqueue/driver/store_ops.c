@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store layer, through which the rest of the library calls a driver. Each function validates
- * its arguments, connects if necessary, and calls the operation of the same name in interface.h,
- * which documents it. reply_check.c validates the results.
+ * The store layer, through which the rest of the library calls the driver of a store (the database
+ * that holds the jobs). A typical function jobq__store_X:
  *
- * A store is the database that holds the jobs. A cached connection is one that was kept open
- * between web requests. A view is a handle that writes through the application's own database
- * connection, and so never connects.
+ * 1. validates its arguments, so that the drivers need not,
+ * 2. connects if necessary and calls the driver's operation X (CALL_DRIVER), and
+ * 3. rejects or corrects implausible results, which damaged data could cause (reply_check.c).
+ *
+ * interface.h documents the operations and their parameters. The first three sections, on
+ * connecting, pushing and the exchange, also retry or split calls. Most later functions just follow
+ * the pattern.
  */
 #include "driver/driver.h"
 
@@ -34,10 +37,10 @@ enum {
     PRIORITY_MAX = 9
 };
 
-/* A push does not validate a cached connection that has been idle for less than this. */
+/* jobq__store_push assumes that a connection still works if it was used this recently. */
 enum { RECENTLY_USED_MS = 10000 };
 
-/* ---- the handle ------------------------------------------------------------------------------ */
+/* ---- connecting ------------------------------------------------------------------------------ */
 
 void jobq__store_disconnect(jobq__store *store)
 {
@@ -82,7 +85,8 @@ static int check_tls_files(const jobq__store *store)
     return 0;
 }
 
-/* Whether the connection was taken from the cache and has not been used since. */
+/* Connections can be kept open in a cache between web requests. Returns whether this one was taken
+ * from the cache and has not been used since. */
 static bool needs_validation(const jobq__store *store)
 {
     return store->cache.idle_since_ms != 0;
@@ -135,7 +139,7 @@ static int ensure_ready(jobq__store *store)
 {
     int rc;
 
-    if (store->is_view)
+    if (store->is_view) /* a view borrows the application's own database connection */
         return 0;
     rc = open_handle(store);
     if (rc < 0 || store->schema_done)
@@ -151,9 +155,9 @@ static int ensure_ready(jobq__store *store)
     (ensure_ready(store) < 0 ? jobq__error_code() \
                              : (store)->driver->operation((store)->handle, __VA_ARGS__))
 
-/* Corrects invalid fields in the jobs that a driver has added to `out` after `last`, even if the
- * call then failed. An invalid state becomes `fallback_state`. Returns `rc`, the result of that
- * call, unless memory runs out. */
+/* Corrects invalid fields in the jobs that a driver call has appended to `out`, even if the call
+ * then failed. `last` was the last job in `out` before the call, or NULL. An invalid state becomes
+ * `fallback_state`. Returns `rc`, the result of the call, unless memory runs out. */
 static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last,
                              uint8_t fallback_state)
 {
@@ -292,9 +296,17 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-/* An exchange stores the outcomes of a worker's finished jobs (its settlements) and reserves new
- * jobs. It is normally one call of the driver. It is split into parts if it exceeds the driver's
- * batch size, or so that one locked or rejected settlement does not hold up the others. */
+/* An exchange stores the outcomes of a worker's finished jobs (its settlements) and reserves up to
+ * `want` new jobs. It is normally one driver call, made by send_part. It is split into several
+ * calls (parts) in three cases:
+ *
+ * - It exceeds the driver's batch size. jobq__store_exchange sends one batch at a time.
+ * - Another transaction has locked one of the jobs. send_part_isolating_failures finds that job by
+ *   bisection, and stores the other settlements.
+ * - The store rejects a value. send_one_by_one then sends each settlement separately.
+ *
+ * Only the last part reserves jobs. A settlement's result is JOBQ__UNCONFIRMED until the store has
+ * answered for it. */
 
 static void sanitize_due_times(jobq_exchange *exchange)
 {
@@ -310,7 +322,8 @@ static const jobq_record *last_job(const jobq_batch *batch)
     return batch ? batch->last : NULL;
 }
 
-/* Whether no settlements follow the `n` at `settle`. An empty part is only ever sent last. */
+/* Whether the `n` settlements at `settle` are the last of the exchange. A part without settlements
+ * does only the remaining work, such as reserving jobs, and so is always the last. */
 static bool is_last_part(const jobq_exchange *exchange, const jobq_settlement *settle, size_t n)
 {
     return n == 0 || settle + n == exchange->settle + exchange->settle_count;
@@ -331,8 +344,9 @@ static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part,
 /* Makes one driver call, which stores the `n` settlements at `settle` and reserves up to `want`
  * jobs, and copies its output to `exchange`.
  *
- * An exchange also updates the store's list of the jobs that the worker is running. Only the last
- * part does so, because a finished job must stay on that list until its outcome is stored. */
+ * An exchange also replaces the store's list of the worker's running jobs, which count as crashed
+ * if the worker dies. A finished job must stay on that list until its outcome is stored, so only
+ * the last part sends the new list. A running_count of 0 keeps the old one. */
 static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle, size_t n,
                      size_t want)
 {
@@ -349,6 +363,7 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     if (exchange->status)
         memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
     part.running_count = is_last ? exchange->running_count : 0;
+    /* Clear the output flags that an earlier part may have set. */
     part.exhausted = part.skipped_locked = part.running_stored = part.found_lock = false;
 
     rc = store->driver->exchange(store->handle, &part);
@@ -409,6 +424,7 @@ static int send_part_isolating_failures(jobq__store *store, jobq_exchange *excha
     const size_t half = n / 2;
     int rc = send_part(store, exchange, settle, n, want);
 
+    /* Without a lock conflict, the result is final unless the store has rejected a value. */
     if (!exchange->found_lock)
         return rc == JOBQ_EINVAL && n > 0 ? send_one_by_one(store, exchange, settle, n, want) : rc;
 
@@ -491,8 +507,9 @@ static int check_keys(const jobq_kv *items, size_t count)
     return rc;
 }
 
-/* With `claim`, this also locks the queue's data and reads the pending job events, of which there
- * are two kinds. The driver sets `busy` if another process has the lock. */
+/* Reads keys and pending job events: journal entries, such as "job 7 is done", and arrivals, which
+ * count the jobs that have begun to wait for a limit. With `claim`, it first locks the queue's
+ * data. If another process has that lock, the driver sets `busy` and reads nothing. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -525,7 +542,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
         range->jobs = NULL;
         range->count = 0;
         rc = check_count("jobs in a range", range->limit, JOBQ_KV_MAX_ITEMS);
-        /* A range may omit its lane only if it is the only range. */
+        /* A range without a lane selects ready jobs instead, and must be the only range. */
         if (rc == 0 && (range->lane.p || peek->range_count > 1))
             rc = check_length("lane", range->lane, 1, JOBQ_LANE_MAX);
     }
@@ -536,7 +553,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
     return rc ? rc : jobq__reply_sanitize_peek(peek);
 }
 
-/* Checks the moves of jobs between lanes. Moves require the lock (`claim`). */
+/* Checks the moves of jobs between lanes. A commit without the lock (`claim`) may have none. */
 static int check_moves(const jobq_kv_commit *commit)
 {
     int rc = check_count("moves", commit->move_count, commit->claim ? JOBQ_KV_MAX_KEYS : 0);
@@ -546,6 +563,8 @@ static int check_moves(const jobq_kv_commit *commit)
     return rc;
 }
 
+/* Atomically writes keys, pushes jobs, and admits jobs (makes them ready once their limits
+ * allow). */
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit)
 {
     size_t admitted = 0;
@@ -598,6 +617,7 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
     rc = rc ? rc : check_length("id", params->id, 1, ID_MAX_BYTES);
     if (rc == 0 && params->worker.p)
         rc = check_length("worker", params->worker, 1, ID_MAX_BYTES);
+    /* A job can wait for a key to be written, but only the worker that runs it may request that. */
     if (rc == 0 && params->awaited.p)
         rc = params->worker.p
                  ? check_length("awaited key", params->awaited, 1, JOBQ_ATTACHMENT_KEY_MAX)
@@ -607,8 +627,9 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
     return rc ? rc : jobq__reply_check_attachments(store->driver, params);
 }
 
-/* ---- other operations ------------------------------------------------------------------------ */
+/* ---- workers --------------------------------------------------------------------------------- */
 
+/* The heartbeat, which extends the worker's lease. */
 int jobq__store_renew(jobq__store *store, jobq_renewal *params)
 {
     int rc = check_lease(params->worker, params->lease_ms);
@@ -662,6 +683,7 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
+/* Blocks until a job may be ready. */
 int jobq__store_wait(jobq__store *store, const jobq_wait *params)
 {
     int rc = ensure_ready(store);
@@ -672,6 +694,7 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *params)
     return rc ? rc : store->driver->wait(store->handle, params);
 }
 
+/* Finds out which of many queues have work. */
 int jobq__store_watch(jobq__store *store, jobq_watch *params)
 {
     const int rc = CALL_DRIVER(store, watch, params);
@@ -687,6 +710,8 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *params)
     jobq__reply_sanitize_time(&params->next_due_ms);
     return rc ? rc : jobq__reply_check_clock(store->driver, params->now_ms);
 }
+
+/* ---- reading jobs and queues ----------------------------------------------------------------- */
 
 static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool omits_large,
                     jobq_batch *out)
@@ -763,6 +788,9 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
+/* ---- administration -------------------------------------------------------------------------- */
+
+/* Retries jobs, deletes them or runs them now, in parts of the driver's batch size. */
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
 {
     size_t max = store->driver->max_batch;
@@ -796,6 +824,7 @@ int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params)
               : translate_write_error(store, store->driver->change_queue(store->handle, params));
 }
 
+/* Reads or changes pauses and restart requests. */
 int jobq__store_control(jobq__store *store, jobq_control *params)
 {
     int rc = params->queue.p ? check_length("queue", params->queue, 1, QUEUE_MAX_BYTES) : 0;
@@ -840,6 +869,8 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
     return rc ? rc : CALL_DRIVER(store, capacity, params);
 }
 
+/* ---- statistics and diagnostics -------------------------------------------------------------- */
+
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
 {
     return n ? CALL_DRIVER(store, add_activity, entries, n) : 0;
@@ -881,6 +912,8 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params)
     return rc ? rc : store->driver->diagnose(store->handle, params);
 }
 
+/* ---- the application's statements and transactions ------------------------------------------- */
+
 /* Executes the application's statement only if the worker still owns its job. */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
 {
@@ -893,6 +926,7 @@ int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
     return rc ? rc : CALL_DRIVER(store, execute_fenced, params);
 }
 
+/* Builds the SQL with which the application pushes or completes a job in its own transaction. */
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params)
 {
     int rc = params->push ? check_push(store->driver, params->push) : 0;
@@ -903,10 +937,13 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params)
     return rc ? rc : CALL_DRIVER(store, tx_statement, params);
 }
 
+/* Identifies the store's database, to check that the application's connection uses the same one. */
 int jobq__store_identify(jobq__store *store, jobq_database *database)
 {
     return CALL_DRIVER(store, tx_dialect->identify, database);
 }
+
+/* ---- other operations ------------------------------------------------------------------------ */
 
 int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page)
 {
@@ -914,11 +951,13 @@ int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page)
     return CALL_DRIVER(store, count_backlog, page);
 }
 
+/* Lists the queues in which an application's transaction has left a push or signal to carry out. */
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)
 {
     return store->driver->deferred_queues ? CALL_DRIVER(store, deferred_queues, out) : 0;
 }
 
+/* Inserts jobs exactly as they were read from another store. */
 int jobq__store_restore(jobq__store *store, const jobq_restore *params)
 {
     return CALL_DRIVER(store, restore, params);
@@ -930,6 +969,8 @@ int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 
     return rc ? rc : jobq__reply_check_clock(store->driver, *now_ms_out);
 }
+
+/* ---- for tests ------------------------------------------------------------------------------- */
 
 int jobq__store_advance_time(jobq__store *store, int64_t ms)
 {

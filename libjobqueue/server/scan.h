@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a request's query parameters into a job filter and the options of a scan, for the handlers
- * that list jobs or act on many. A scan (jobqueue/filter.h) reads the matching jobs for a limited
- * time. The reply has its cursor in `next`, which the client sends back as `after` to continue.
+ * Helpers for the dashboard's HTTP handlers that list jobs or act on many, as selected by a query
+ * such as ?state=dead&name=send. A handler:
+ *
+ * 1. turns the query parameters into a filter,
+ * 2. runs a scan (jobqueue/filter.h), which reads the matching jobs for a limited time, and
+ * 3. reports how far the scan got. To continue it, the client repeats the request with the reply's
+ *    cursor `next` in the parameter `after`.
  */
 #ifndef JOBQ_SERVER_SCAN_H
 #define JOBQ_SERVER_SCAN_H
@@ -11,31 +15,45 @@
 
 #include "server/api.h"
 
-/* The query parameters of a filter, for the `parameters` of a route. */
+/* ---- the filter ------------------------------------------------------------------------------ */
+
+/* The query parameters of a filter, for the list of parameters that a route accepts. */
 #define JOBQ__FILTER_PARAMETERS                                                          \
     "queue, state, name, tag, arg, group, reason, key, search, older_than, newer_than, " \
     "worker, larger_than, exact_name"
 
 /* These three return 0, or record an error reply and return a negative value. */
 
-/* Replaces a short job name ("send") with the full one ("mail.send"), unless the request has
- * `exact_name`. `use` says what the name is needed for, which decides where it is looked up.
- * `queue` is NULL for all queues. Nothing happens if *name is NULL. */
+/* Users may abbreviate a job name. This replaces *name ("send") with the full name ("mail.send"),
+ * unless *name is NULL or the request has the parameter `exact_name`.
+ *
+ * It searches `queue`, or all queues if that is NULL. `use` selects the names to consider: with
+ * JOBQ_NAME_FOR_RESUME, for example, only the paused ones. */
 int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
                            const char **name);
-/* Reads a filter from the query parameters, without expanding a short job name. */
+
+/* Reads a filter from the query parameters, and leaves its job name as given. */
 int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out);
-/* Reads a filter for listing jobs, and expands a short job name. */
+
+/* Does both, for a handler that lists jobs: reads the filter and resolves its job name. */
 int jobq__api_parse_and_resolve_filter(jobq__request *request, jobq_filter *filter_out);
 
-/* Returns the options for one request's part of a scan. `expected` is the number of jobs that the
- * caller will read, or 0 if that is not known. */
+/* ---- the scan -------------------------------------------------------------------------------- */
+
+/* Returns the options for a scan that starts at the request's cursor `after`, has a time limit and
+ * omits payloads. `expected` is the number of jobs that the caller will read, or 0 if unknown. */
 jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t expected);
-/* If there are many queues, makes the scan skip those that had no jobs of a state when the sampler
- * (sampler.h) last counted them. Returns the time of that count, or 0 if it is not used. */
+
+/* With hundreds of queues, a scan could use up its time on empty ones. This changes `options` to
+ * skip the queues that are empty according to the server's cached job counts (sampler.h).
+ *
+ * The scan may then miss newer jobs, so this returns the time of those counts for the reply. It
+ * returns 0 and changes nothing if skipping would not help or the counts are outdated. */
 int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_filter *filter,
                                     jobq_scan_options *options);
-/* Writes `scanned`, `complete` and `next`. */
+
+/* Adds three fields to the reply: `scanned` (the number of jobs examined), `complete`, and the
+ * cursor `next`, which is null if the scan is complete. */
 void jobq__api_write_scan_progress(jobq__json *json, const jobq_scan_result *result);
 
 #endif

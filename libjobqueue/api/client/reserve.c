@@ -630,7 +630,7 @@ static int reserve_job(reserve_context *ctx)
     jobq__queue_flush_due_metrics(ctx->queue);
     if (rc == 0 && jobq__store_is_open(ctx->queue->store))
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
-                                      ctx->count, /* one_step */ false);
+                                      ctx->count, /* one_queue */ false);
     if (rc == 0)
         rc = fetch_with_maintenance(ctx);
     if (rc < 0) /* the store may be down, in which case healthy workers lose their leases too */

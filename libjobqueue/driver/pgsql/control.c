@@ -2,12 +2,16 @@
  *
  * Pauses queues, restarts workers, cancels jobs and clears queues. Each operation calls a stored
  * function in sql/functions/control.sql.
+ *
+ * If the connection fails before the reply, a write may or may not have been committed.
+ * PG_REPORT_UNKNOWN reports that as JOBQ_EUNKNOWN, instead of as an error that invites a retry.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
 
-/* Pauses, resumes or restarts according to control->action, and returns the current pauses in
- * `control`. The empty queue name stands for all queues. `attribution` is stored with a pause. */
+/* Pauses or resumes a queue, requests a restart of the workers, or only reads, according to
+ * control->action. It then fills `control` with the current pauses. The stored function takes an
+ * empty queue name to mean all queues. */
 int jobq__pgsql_control(void *store, jobq_control *control)
 {
     const bool read_only = control->action == JOBQ_CONTROL_READ;
@@ -17,8 +21,8 @@ int jobq__pgsql_control(void *store, jobq_control *control)
 
     jobq__pgsql_add_int(&args, control->action);
     jobq__pgsql_add_text(&args, control->queue.p ? control->queue : jobq__slice("", 0));
-    jobq__pgsql_add_int(&args, control->ttl_ms);
-    jobq__pgsql_add_bytes(&args, control->attribution);
+    jobq__pgsql_add_int(&args, control->ttl_ms);        /* the length of a pause */
+    jobq__pgsql_add_bytes(&args, control->attribution); /* who paused, and why */
     rc = jobq__pgsql_call(store, SQL_SET_CONTROL, &args,
                           read_only ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));
@@ -40,21 +44,25 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     jobq__pgsql_add_array(&args, PG_TEXT, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_slice(&args, jobs[i].id);
+    /* The request to store for reserved jobs. With only_waiting, they get none and keep running. */
     jobq__pgsql_add_int(&args, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
     jobq__pgsql_add_int(&args, jobs->reason);
-    jobq__pgsql_add_bytes(&args, jobs->history);
+    jobq__pgsql_add_bytes(&args, jobs->history); /* an entry for each job's history */
     jobq__pgsql_add_failure_hooks(&args, jobs, count);
     jobq__pgsql_add_array(&args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(&args, jobs[i].keep_ms);
-    jobq__pgsql_add_bool(&args, jobs->deletes);
+    jobq__pgsql_add_bool(&args, jobs->deletes); /* delete waiting jobs outright */
     jobq__pgsql_add_bool(&args, jobs->skip_locked);
     jobq__pgsql_add_bool(&args, jobs->only_reserved);
-    jobq__pgsql_add_bool(&args, jobs->withdraws);
+    jobq__pgsql_add_bool(&args, jobs->withdraws); /* take back an earlier request instead */
     jobq__pgsql_add_bool(&args, jobs->skip_with_attachments);
     rc = jobq__pgsql_call(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;
+
+    /* Each job has one row: 0 if it is now dead or deleted, JOBQ_EEXISTS if it is reserved, or
+     * JOBQ_ENOTFOUND. */
     for (int i = 0; i < (int)count; i++)
         jobs[i].result =
             i < PQntuples(rows.res) ? (int)jobq__pgsql_integer(rows.res, i, 0) : JOBQ_ENOTFOUND;

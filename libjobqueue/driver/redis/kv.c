@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and commits a queue's data for the coordinator: the code in each worker that applies
- * concurrency and rate limits, fires schedules and advances flows (batches and chains). Each run of
- * the coordinator makes two script calls:
+ * The Redis operations of the coordinator: the code in each worker that applies concurrency and
+ * rate limits, fires schedules and advances batches and chains. Each run of the coordinator makes
+ * two script calls:
  *
- *   1. kv_read.lua takes the claim, an expiring lock on the queue. It returns the coordinator's
- *      key-value data and the journal, the queue's log of job events.
- *   2. kv_commit.lua applies the decisions atomically and releases the claim.
+ * 1. kv_read.lua takes the claim, an expiring lock on the queue. It returns the coordinator's
+ *    key-value data and the journal, the queue's log of job events.
+ * 2. kv_commit.lua applies the coordinator's decisions atomically and releases the claim.
  *
- * Both can also be called without a claim. This file only builds their arguments and parses their
- * replies, which the scripts list.
+ * For example, with a limit of 2 running jobs per customer, each customer's jobs form a group. The
+ * read reports that 5 jobs have joined one group (an "arrival"). The commit deletes the arrival,
+ * makes the first 2 jobs ready (an "admission"), and stores the limit's new state.
  *
- * For example, with a limit of 2 running jobs per customer, each customer's jobs wait in a list of
- * their own, called a group or lane. The read reports that 5 jobs have joined one list (an
- * "arrival"). The commit deletes the arrival, makes the first 2 jobs ready (an "admission"), and
- * stores the limit's new state in the key-value data.
+ * This file builds the scripts' arguments and parses their replies, both of which are listed at the
+ * top of each script. The entry points are jobq__redis_kv_read and jobq__redis_kv_commit. Their
+ * parameter `claim` is the lock's token, or 0 to work without the lock.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -34,7 +34,7 @@ jobq_queue_status jobq__redis_next_status(rds_iter *iter)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* Positions in the reply of kv_read.lua, after the time, the wake-up time and the flags. */
-enum { VALUES = 3, RANGES, ENTRIES, ARRIVALS, READ_REPLY_SIZE };
+enum { VALUES_INDEX = 3, RANGES_INDEX, ENTRIES_INDEX, ARRIVALS_INDEX, READ_REPLY_SIZE };
 
 static void add_read_script(rds_store *store, const jobq_kv_read *params)
 {
@@ -46,7 +46,7 @@ static void add_read_script(rds_store *store, const jobq_kv_read *params)
                                  params->key_count);
     jobq__redis_add_int(conn, params->claim);
     jobq__redis_add_int(conn, params->claim_ms);
-    jobq__redis_add_int(conn, params->force);
+    jobq__redis_add_int(conn, params->force); /* take over another process's claim */
     jobq__redis_add_int(conn, (int64_t)params->max_entries);
     jobq__redis_add_int(conn, (int64_t)params->max_arrivals);
     jobq__redis_add_slice(conn, params->arrivals_after);
@@ -87,19 +87,22 @@ static int read_range(const rds_reply *reply, jobq_batch *out, jobq_kv_range *ra
     return rc;
 }
 
+/* Copies the values, key ranges and journal from the reply to `params`. */
 static int read_data(rds_store *store, const rds_reply *reply, jobq_kv_read *params)
 {
     rds_reply *const *parts = reply->item;
     int rc = 0;
 
-    if (reply->count != READ_REPLY_SIZE || parts[VALUES]->count != params->key_count ||
-        parts[RANGES]->count != params->range_count)
+    if (reply->count != READ_REPLY_SIZE || parts[VALUES_INDEX]->count != params->key_count ||
+        parts[RANGES_INDEX]->count != params->range_count)
         return jobq__redis_protocol_error(store);
     for (size_t i = 0; i < params->key_count && rc == 0; i++)
-        rc = copy_string(params->out, parts[VALUES]->item[i], &params->keys[i].value);
+        rc = copy_string(params->out, parts[VALUES_INDEX]->item[i], &params->keys[i].value);
     for (size_t i = 0; i < params->range_count && rc == 0; i++)
-        rc = read_range(parts[RANGES]->item[i], params->out, &params->ranges[i]);
-    return rc ? rc : jobq__redis_read_journal(store, parts[ENTRIES], parts[ARRIVALS], params);
+        rc = read_range(parts[RANGES_INDEX]->item[i], params->out, &params->ranges[i]);
+    return rc ? rc
+              : jobq__redis_read_journal(store, parts[ENTRIES_INDEX], parts[ARRIVALS_INDEX],
+                                         params);
 }
 
 int jobq__redis_kv_read(void *store, jobq_kv_read *params)
@@ -117,19 +120,20 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
         return rc;
 
     params->now_ms = jobq__redis_next_int(&iter);
-    params->busy = iter.array->count == 1; /* only the time: another process has the claim */
+    /* If another process has the claim, the script reads nothing and returns only the time. */
+    params->busy = iter.array->count == 1;
     params->entry_count = params->arrival_count = 0;
     if (params->busy)
         return 0;
 
-    params->wake_at_ms = jobq__redis_next_int(&iter);
-    params->flags = (uint8_t)jobq__redis_next_int(&iter);
+    params->wake_at_ms = jobq__redis_next_int(&iter);     /* when the coordinator must next run */
+    params->flags = (uint8_t)jobq__redis_next_int(&iter); /* JOBQ_QUEUE_* */
     return read_data(store, iter.array, params);
 }
 
-/* ---- committing ------------------------------------------------------------------------------ */
+/* ---- the arguments of a commit --------------------------------------------------------------- */
 
-enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
+enum { PUSH_RESULTS_INDEX = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
 enum {
     COMMIT_FIXED_ARGS = 6,
     LIST_LENGTH_ARGS = 7,          /* seven lists, each preceded by its length */
@@ -168,8 +172,9 @@ static void add_little_endian(rds_store *store, uint64_t value)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-/* If the group has fewer than `count` jobs, the script reports the shortfall in the journal,
- * together with `mark`, a number that only the coordinator interprets. */
+/* Adds a request to make the first `count` waiting jobs of a group ready. The group may have fewer
+ * by now, for example after a deletion. The script then tells the coordinator in a journal entry,
+ * into which it copies the opaque number `mark`. */
 static void add_admission(rds_store *store, const jobq_admission *admission)
 {
     jobq__redis_add_slice(&store->conn, admission->group);
@@ -178,7 +183,9 @@ static void add_admission(rds_store *store, const jobq_admission *admission)
     add_little_endian(store, (uint64_t)admission->mark);
 }
 
-/* Moves a waiting job to another lane or position. `admission` holds JOBQ_ADMISSION_* flags. */
+/* Adds a request to move a job to another position or lane. A lane is a waiting list within a
+ * group: a customer's paused emails get their own, so that the customer's other jobs can pass. The
+ * flags in `admission` say how the job counts against limits. */
 static void add_move(rds_conn *conn, const jobq_move *move)
 {
     /* The job as the coordinator saw it. The script skips the move if the job has changed. */
@@ -227,14 +234,18 @@ static size_t count_commit_args(const jobq_kv_commit *commit, size_t deletions)
     return count;
 }
 
-/* A server that is out of memory must still accept the commits that let stored jobs run, or it
- * could never drain. The caller can mark a commit as such. A commit with a claim needs no mark,
- * unless it adds new jobs that must fit into the queue's capacity. */
+/* A server that is out of memory should refuse new work. But it must accept the commits that let
+ * stored jobs run, or it could never drain. Those are:
+ * - the commits that the caller has marked with helps_to_drain;
+ * - the commits with a claim, unless they bring new work, such as a new batch. New work is
+ *   recognized by must_fit, which asks to check the queue's capacity. */
 static bool is_allowed_at_maxmemory(const jobq_kv_commit *commit)
 {
     return commit->helps_to_drain || (commit->claim != 0 && !commit->must_fit);
 }
 
+/* Pipelines kv_commit.lua. `registered` says that the caller has just added the queue to the list
+ * of all queues (see register_and_commit). */
 static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
 {
     const size_t deletions = count_deletions(commit);
@@ -261,6 +272,9 @@ static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bo
         add_move(conn, &commit->moves[i]);
 }
 
+/* ---- the reply to a commit ------------------------------------------------------------------- */
+
+/* Sets the result of each pushed job. The reply lists only the rejected ones. */
 static int read_push_results(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)
 {
     jobq_push **items = RDS_NEW_ARRAY(store, jobq_push *, commit->push_count);
@@ -274,6 +288,8 @@ static int read_push_results(rds_store *store, const rds_reply *reply, jobq_kv_c
     return jobq__redis_read_push_results(store, reply, items, commit->push_count);
 }
 
+/* Returns 0 with the outcome in commit->result, or an error. Returns RDS_NOT_STORED if the script
+ * has done nothing because the queue must be registered first. */
 static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)
 {
     rds_iter iter = {reply, 0};
@@ -281,7 +297,7 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
-    if (reply->type == RDS_NIL) /* the queue must be registered first */
+    if (reply->type == RDS_NIL)
         return RDS_NOT_STORED;
 
     commit->now_ms = jobq__redis_next_int(&iter);
@@ -295,8 +311,13 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
 
     commit->result = 0;
     commit->status = jobq__redis_next_status(&iter);
-    return read_push_results(store, reply->item[PUSH_RESULTS], commit);
+    return read_push_results(store, reply->item[PUSH_RESULTS_INDEX], commit);
 }
+
+/* ---- running a commit ------------------------------------------------------------------------ */
+
+/* On a single server, a commit is one script call. On a Redis Cluster, the script can reach only
+ * the keys of its own queue, so separate commands must update the keys that all queues share. */
 
 static bool has_delayed_pushes(const jobq_kv_commit *commit)
 {
@@ -306,16 +327,14 @@ static bool has_delayed_pushes(const jobq_kv_commit *commit)
     return false;
 }
 
-/* Runs kv_commit.lua. Returns 0 with the outcome in commit->result, or an error. On a Cluster, it
- * returns RDS_NOT_STORED if the queue is new and the caller has not `registered` it. */
+/* Runs kv_commit.lua, and returns the result of read_commit_reply. */
 static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
 {
     rds_reply *replies[2];
     int rc;
 
     add_commit_script(store, commit, registered);
-    /* Maintenance makes delayed jobs ready. On a Cluster the script cannot reach the store-wide key
-     * that schedules it, so a second command in the same round trip does. */
+    /* Delayed jobs become ready only when maintenance runs, which a shared key schedules. */
     if (store->cluster && has_delayed_pushes(commit))
         jobq__redis_schedule_maintenance(store, commit->queue);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
@@ -332,8 +351,7 @@ static bool needs_routes(const jobq_kv_commit *commit)
     return false;
 }
 
-/* Adds the queue to the list of queues, stores the routes, and then commits. On a Cluster the
- * commit script cannot write these store-wide keys itself. */
+/* For a Cluster: adds the queue to the list of all queues, stores the routes, and then commits. */
 static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
 {
     int rc;
@@ -357,14 +375,14 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
  *                        again later. */
 static int wait_for_commit_replicas(rds_store *store, jobq_kv_commit *commit)
 {
-    enum { WORKER_WAIT_DIVISOR = 20 };
+    enum { SHORT_WAIT_DIVISOR = 20 };
     const int64_t timeout_ms = store->config->read_timeout_ms;
 
     if (commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
         return jobq__redis_wait_for_replicas(store, commit->queue,
                                              jobq__redis_replica_timeout_ms(store));
     if (commit->replicas == JOBQ_REPLICAS_BEFORE_OTHER_QUEUES && store->cluster &&
-        jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / WORKER_WAIT_DIVISOR) < 0) {
+        jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / SHORT_WAIT_DIVISOR) < 0) {
         commit->unreplicated = true;
         jobq__error_clear();
     }

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what becomes of each job that the worker has just fetched. exchange.c calls
- * jobq__accept_job, which enters the job in the table of in-flight jobs, finds its handler and
- * computes its policy (its effective options). The job then waits to be run, or is ended at once,
- * for example because it has expired or has no handler. The `disposition` of an ended job says what
- * to write to the store.
+ * Decides what becomes of each job that the worker has just fetched. Start at jobq__accept_job,
+ * near the end of this file. It:
  *
- * A job's `record` is what the store returned. Its `delivery` is the summary in shared memory that
- * the process which runs the job reads. A "hook" job runs the `failed` callback of a dead job.
+ * 1. enters the job in the worker's table of in-flight jobs,
+ * 2. finds its handler and computes its policy (its effective options, such as tries), and
+ * 3. checks whether it may start (end_unless_startable). If so, it stays in the table until it is
+ *    run. Otherwise it is ended at once, for example because it has expired or has no handler.
  *
  * If no handler is registered for a job's name, the application's resolver callback may supply one,
  * with options of its own. The job is then checked twice: first with the worker's options (its
@@ -28,6 +27,11 @@
 #include "worker/scheduler/resolve.h"
 #include "worker/scheduler/write_ahead.h"
 
+/* ---- describing the job ---------------------------------------------------------------------- */
+
+/* A job's `record` is what the store has returned. Its `delivery` is the worker's description of
+ * this reservation. That can be in shared memory, so it has copies of the strings. */
+
 /* Copies a string, truncated to fit, and returns its length. */
 static uint16_t copy_string(char *out, size_t size, jobq_slice string)
 {
@@ -38,9 +42,9 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
-/* A handler can save checkpoints (steps), and crashes before the last one no longer count. This
- * reads the job's steps from the store, and so first extends the time until the worker counts as
- * hung. */
+/* A handler that saves a checkpoint (a step) earns a reset of its job's failure and crash counts.
+ * If it then crashes, that reset is never stored, so it is applied here. This queries the store,
+ * so it first extends the time after which the worker counts as hung. */
 static void discount_old_crashes(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq_counters *counters)
 {
@@ -59,13 +63,14 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     if (record->counters.crashes > 0)
         discount_old_crashes(scheduler, record, &delivery->counters);
     delivery->was_rescued = record->was_rescued; /* requeued because its worker died */
-    delivery->fence = record->fence;
+    delivery->fence = record->fence;             /* numbers the job's deliveries, from 1 */
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;
     delivery->version = record->version;
+    /* A hook job is an internal job that runs the `failed` callback of a dead job. */
     delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
-    delivery->admission = record->admission;
+    delivery->admission = record->admission; /* how the job counts against limits */
     /* Other jobs may wait for this one: in its group, or in its chain or batch (`journaled`). */
     delivery->is_coordinated = record->group.p || record->journaled;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
@@ -84,13 +89,19 @@ static jobq_slice name_of(const jobq__delivery *delivery)
     return jobq__slice(delivery->name, delivery->name_n);
 }
 
-/* A job written by a newer library is postponed without a time limit, until a newer worker takes
- * it. */
+/* ---- jobs that cannot start ------------------------------------------------------------------ */
+
+/* jobq__jobs_end finishes this worker's handling of a job. The job's `disposition` says what to
+ * write to the store, such as "retry in 2 s" or "dead". Setting `decided` makes it final. Otherwise
+ * the retry policy chooses one from the outcome, as it does after a run. */
+
+/* A job written by a newer library is postponed like one that has no handler, but for as long as it
+ * takes a newer worker to fetch it. */
 static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
 
-    delivery->policy.unknown_handler_timeout_ms = -1;
+    delivery->policy.unknown_handler_timeout_ms = -1; /* no limit */
     if (jobq__scheduler_should_log(scheduler, "newer", name_of(delivery)))
         jobq__logger_error(scheduler->logger,
                            "job %s (\"%s\") was written by a newer version of the library; leaving "
@@ -100,8 +111,7 @@ static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *in
                                      "the job was written by a newer version of the library");
 }
 
-/* Ends a job without starting it. `decided` means that the disposition is final. Otherwise the
- * retry policy later chooses one from the outcome, as it does after a run. */
+/* Ends a job that has failed passes_start_checks. */
 static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
                        const jobq__start_rejection *rejection)
 {
@@ -142,21 +152,25 @@ static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Returns the number of crashes of a job whose last worker died, otherwise 0. Such a job has
- * was_rescued set, or a nonzero `stalls`, which also survives postpone_rescued(). */
-static int64_t crashes_if_rescued(const jobq__inflight *inflight)
+/* ---- finding the job that kills workers ------------------------------------------------------ */
+
+/* Suppose that job A kills the whole worker while job B is running too. Both are "rescued"
+ * (requeued), and both are charged with a crash. If they kept running together, B would use up its
+ * crashes through no fault of its own. Such suspects are therefore run apart. */
+
+/* Returns the job's number of crashes if it is a suspect, and otherwise 0. A suspect has just been
+ * rescued, or has `stalls`, which counts consecutive deliveries that were cut short. */
+static int64_t crashes_if_suspect(const jobq__inflight *inflight)
 {
     const jobq_counters *counters = &inflight->delivery->counters;
 
     return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
 }
 
-/* Whether a rescued job must not share this worker with another rescued job that is already here.
- * One job can kill a whole worker, which counts as a crash of all its running jobs. Two such jobs
- * are kept apart once either has crashed twice, so that only the one at fault crashes again. */
+/* Whether the job is a suspect, this worker already has another, and either has crashed twice. */
 static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *inflight)
 {
-    const int64_t crashes = crashes_if_rescued(inflight);
+    const int64_t crashes = crashes_if_suspect(inflight);
 
     if (crashes <= 0)
         return false;
@@ -168,16 +182,16 @@ static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *in
 
         if (other == inflight || !is_unfinished)
             continue;
-        other_crashes = crashes_if_rescued(other);
+        other_crashes = crashes_if_suspect(other);
         if (other_crashes > 0 && (crashes >= 2 || other_crashes >= 2))
             return true;
     }
     return false;
 }
 
-/* Returns the job to the store for a short random time. That clears its was_rescued flag, so the
- * counter `stalls` is set for crashes_if_rescued to recognize the job again. */
-static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *inflight)
+/* Returns the job to the store for a short random time. The store then clears was_rescued, so this
+ * records a stall to keep the job a suspect. */
+static void postpone_suspect(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     enum { MAX_DELAY_MS = 2000 };
 
@@ -189,6 +203,8 @@ static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *infligh
     inflight->disposition.counters.stalls = 1;
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
+
+/* ---- the checks before a start --------------------------------------------------------------- */
 
 /* Returns whether the job passes the checks before a start, and fills `rejection` if it does not.
  * `header_error` is 0 or the error code from decoding its header. */
@@ -218,16 +234,18 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
 
     if (!passes_start_checks(inflight, header_error, &rejection))
         reject_job(scheduler, inflight, &rejection);
-    else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
+    else if (delivery->handler < 0 && !scheduler->worker->has_resolver) /* no handler */
         jobq__jobs_end(scheduler, inflight,
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE); /* discards it */
     else if (must_run_apart(scheduler->jobs, inflight))
-        postpone_rescued(scheduler, inflight);
+        postpone_suspect(scheduler, inflight);
     else if (jobq__coordination_must_block(scheduler, inflight->record))
         block_job(scheduler, inflight);
 }
+
+/* ---- accepting a job ------------------------------------------------------------------------- */
 
 static void count_received(jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
@@ -238,7 +256,7 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
                           delivery->delivered_at_ms - delivery->enqueued_at_ms,
                           memory_order_relaxed);
     /* Workers count the pushes for the metrics, each at the job's first delivery. */
-    if (delivery->fence == 1) /* the fence numbers a job's deliveries */
+    if (delivery->fence == 1) /* the first delivery */
         jobq__metrics_count_push(scheduler->metrics,
                                  jobq__slice(delivery->queue, delivery->queue_n),
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
@@ -261,8 +279,10 @@ static void apply_policy_and_check(jobq__scheduler *scheduler, jobq__inflight *i
     jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(scheduler, &delivery->policy);
-    /* Some starts, such as that of a final attempt, must first be recorded in the store. That
-     * depends on the handler's options, so it is not known yet for an unresolved policy. */
+
+    /* Some starts must be recorded in the store before the handler runs. A final attempt, for
+     * example, could otherwise be repeated after a crash. That depends on the handler's options, so
+     * an unresolved policy requests no such write yet. */
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
     end_unless_startable(scheduler, inflight, header_error);

@@ -62,11 +62,11 @@ void jobq__backlogs_tick(jobq__scheduler *scheduler)
         select_queues(scheduler);
     if (scheduler->now_ms >= state->sample_at_ms) {
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        /* This returns when the next sample is due. With `one_step` it samples at most one queue,
+        /* This returns when the next sample is due. With `one_queue` it samples at most one queue,
          * so that child processes do not have to wait for jobs meanwhile. */
         state->sample_at_ms = jobq__metrics_sample_backlogs(
             scheduler->metrics, scheduler->store, (const void *)state->queues.p,
-            state->queues.n / sizeof(jobq_slice), /* one_step */ scheduler->children != NULL);
+            state->queues.n / sizeof(jobq_slice), /* one_queue */ scheduler->children != NULL);
     }
 
     /* Ask the loop to wake up only for a sample that is due soon. A later sample needs no timer,

@@ -90,13 +90,13 @@ int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq
     return rc;
 }
 
-/* `kind` selects the queues from the index, and `visited_kind` the keys within each of them. */
-int jobq__index_each_key(jobq__store *store, jobq__key_kind kind, jobq__key_kind visited_kind,
-                         jobq__key_visitor visit, void *context)
+/* `indexed_kind` selects the queues from the index, and `visited_kind` the keys within each. */
+int jobq__index_each_key(jobq__store *store, jobq__key_kind indexed_kind,
+                         jobq__key_kind visited_kind, jobq__key_visitor visit, void *context)
 {
     const char prefix = (char)visited_kind;
     jobq_batch queues = {0};
-    int rc = jobq__index_queues(store, kind, &queues);
+    int rc = jobq__index_queues(store, indexed_kind, &queues);
 
     for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
         rc = jobq__each_key(store, record->queue, jobq__slice(&prefix, 1), visit, context);

@@ -1,34 +1,46 @@
 /* SPDX-License-Identifier: MIT
  *
- * An index of the queues that have schedules, flows or paused jobs, so that a lookup need not read
- * every queue. Each queue keeps such data in its own key-value map (txn.h). The index is the map of
- * an internal queue that has no jobs.
+ * An index that answers questions such as "which queues have schedules?".
  *
- * No commit spans two queues. An entry is therefore written before the data that it refers to, and
- * readers must tolerate an entry without data. The entry of a queue is never deleted.
+ * Each queue keeps its schedules, flows (batches and chains) and pauses in a key-value map of its
+ * own (txn.h). Without the index, listing all schedules would have to read the map of every queue.
+ * The first byte of a key, its "kind", says what the key holds. Three kinds are indexed:
+ *
+ *     JOBQ__KEY_SCHEDULE      schedules
+ *     JOBQ__KEY_FLOW          flows
+ *     JOBQ__KEY_SHARED_RULES  pauses of selected jobs
+ *
+ * The index may list too many queues, but never too few. It cannot be updated atomically with a
+ * queue's map, so a queue is added before its data is written, and is never removed.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_INDEX_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_INDEX_H
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* `kind` is JOBQ__KEY_SCHEDULE, JOBQ__KEY_FLOW, or JOBQ__KEY_SHARED_RULES for pauses of jobs. */
+/* ---- the index ------------------------------------------------------------------------------- */
 
-/* Records that `queue` may have keys of this kind. This takes one read, and a write the first time.
- * Returns 0 or an error code. */
+/* Adds `queue` to the index. Call this before writing a key of this kind. It takes one read, and a
+ * write the first time. Returns 0 or an error code. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue);
-/* Adds a record to `out` for each queue that may have keys of this kind. Only its field `queue` is
- * set. Returns 0 or an error code. */
+/* Lists the queues that may have keys of this kind. Each becomes a record in `out`, of which only
+ * the field `queue` is set. Returns 0 or an error code. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
 
-/* Returns 0 to continue. Any other result ends the iteration. The two functions below return that
- * result, a store error or 0, and use bounded memory. */
+/* ---- iterating over keys --------------------------------------------------------------------- */
+
+/* Receives one key and its value. Returns 0 to continue, or any other value to stop. */
 typedef int (*jobq__key_visitor)(void *context, jobq_slice queue, jobq_kv item);
-/* Visits the keys of one queue that start with `prefix`. */
+
+/* Calls `visit` for each key of one queue that starts with `prefix`, reading a page at a time.
+ * Returns 0, a store error, or the value with which `visit` stopped. */
 int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
                    void *context);
-/* Visits the keys of `visited_kind` in all queues that the index lists for `kind`. */
-int jobq__index_each_key(jobq__store *store, jobq__key_kind kind, jobq__key_kind visited_kind,
-                         jobq__key_visitor visit, void *context);
+
+/* Like jobq__each_key, for the keys of `visited_kind` in all queues that the index lists under
+ * `indexed_kind`. The two differ only to visit a kind that is not indexed itself: the
+ * JOBQ__KEY_FLOW_DATA keys, for example, are in the queues that are listed under JOBQ__KEY_FLOW. */
+int jobq__index_each_key(jobq__store *store, jobq__key_kind indexed_kind,
+                         jobq__key_kind visited_kind, jobq__key_visitor visit, void *context);
 
 #endif

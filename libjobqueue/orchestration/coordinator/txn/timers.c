@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable timers, which request a "round" for a queue at a given time, for example when a schedule
- * is due. A round is one iteration of the coordinator, the code that applies limits, schedules and
- * flows (../round.h). Workers do not read the timers, but only the queue's wake_at_ms, which is
- * kept no later than the earliest of them. It is 0 if no round is needed.
+ * Durable timers, such as "the schedule `report` is due at 09:00". They are used by the
+ * coordinator, the code in each worker that applies limits, fires schedules and advances batches
+ * and chains. One run of the coordinator is called a round (../round.h).
  *
- * A timer is a key in the queue's ordered key-value map. The key consists of the due time, the
- * module that owns the timer, and a subject such as the schedule's name, so the earliest timers
- * sort first. The value is only the key's "seal": a format version and checksum (driver/codec.h).
+ * A timer is stored in the queue's ordered key-value map, so that the earliest one sorts first:
+ *
+ *     key:    JOBQ__KEY_TIMER | due time | owner (schedules) | subject ("report")
+ *     value:  a format version and a checksum of the key, together called its "seal"
+ *
+ * Idle workers do not read the timers. They watch one time per queue, wake_at_ms, and start a round
+ * when it has come. This file keeps that time no later than the earliest timer.
  */
 #include "orchestration/coordinator/txn/timers.h"
 
 #include <string.h>
 
+/* Encodes the timer's key in the transaction's buffer, and returns it. */
 static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -25,6 +29,7 @@ static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
     return jobq__txn_encoded(txn);
 }
 
+/* Decodes a stored timer. Returns false if it is damaged or has an unknown format. */
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
 {
     enum { VALUE_MAX = 256 }; /* the seal, and fields that a later version may add */
@@ -39,13 +44,14 @@ bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
         stored.value.n < JOBQ__SEAL_SIZE || stored.value.n > VALUE_MAX)
         return false;
 
-    /* The key followed by the value is an ordinary sealed record. Opening it verifies the checksum,
-     * and must yield exactly the key. */
+    /* Verify the checksum. jobq__record_open expects data and its seal in one buffer, so join the
+     * key and the value. If they are intact, it returns the data, which is the key. */
     memcpy(record, stored.key.p, stored.key.n);
     memcpy(record + stored.key.n, stored.value.p, stored.value.n);
     return jobq__record_open(jobq__slice(record, stored.key.n + stored.value.n)).n == stored.key.n;
 }
 
+/* Requests a round no later than `at_ms`. A wake_at_ms of 0 means that none is requested yet. */
 void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
 {
     if (txn->wake_at_ms == 0 || at_ms < txn->wake_at_ms)
@@ -69,6 +75,12 @@ void jobq__timer_cancel(jobq__txn *txn, jobq__timer timer)
     jobq__txn_delete(txn, timer_key(txn, timer));
 }
 
+/* ---- firing timers --------------------------------------------------------------------------- */
+
+/* A round reads the earliest timers, counts those that are due, fires and deletes them, and then
+ * sets the time of the next round. */
+
+/* Returns the key range to read for the `limit` earliest timers. */
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit)
 {
     const jobq_slice prefix = jobq__txn_key(txn, JOBQ__KEY_TIMER, jobq__slice(NULL, 0));
@@ -94,10 +106,13 @@ size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range)
     return count;
 }
 
-void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t taken)
+/* Schedules the next round for the earliest timer that remains after the first `fired` of `range`.
+ * If the whole range has fired but the store has more timers, those may be due too, so the next
+ * round follows at once. If no timer remains, no round is requested. */
+void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t fired)
 {
-    if (taken < range->count)
-        txn->wake_at_ms = due_at(txn, range->items[taken]);
+    if (fired < range->count)
+        txn->wake_at_ms = due_at(txn, range->items[fired]);
     else
         txn->wake_at_ms = range->more ? txn->now_ms : 0;
 }

@@ -46,9 +46,9 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms);
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit);
 /* Returns how many timers at the start of that range are due or unreadable. */
 size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range);
-/* For a round that deletes the first `taken` timers of that range: replaces the time of the next
+/* For a round that deletes the first `fired` timers of that range: replaces the time of the next
  * round by that of the earliest remaining timer. */
-void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t taken);
+void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t fired);
 /* Returns false if the timer is unreadable. *timer_out is set in any case. */
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out);
 

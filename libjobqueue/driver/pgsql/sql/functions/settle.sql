@@ -1,26 +1,28 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead, retry,
--- requeue (return to the old position) or block (wait for a limit). exchange() calls
--- complete_many() for jobs that only need deleting, and settle_many() for the rest. A settlement is
--- accepted only if the worker still has the reservation.
+-- requeue (return to the old position) or block (wait for a concurrency or rate limit).
+--
+--   complete_many          from exchange(): completed jobs that only need deleting
+--   settle_many            from exchange(): all other settlements, which it passes on to
+--     settle_series          for those that end the reservation; this is the main function
+--     update_reserved_job    for those that do not, such as a progress report
+--   done                   from the application: completes a job in its own transaction
 --
 -- A job has a row in `job`, whose primary key is `seq`. Until it ends, it also has a small row in
 -- the table for its state: ready, delayed, blocked, reserved, or rescued (taken back from a worker
--- whose lease expired). A reservation is identified by seq and `nonce`, a random number per fetch.
--- Settling deletes the row in `reserved`, updates `job`, and inserts the row for the next state.
+-- whose lease expired). Settling deletes the row in `reserved`, updates `job`, and inserts the row
+-- for the next state.
 --
--- Three optional features add to this. For a plain job, their statements do nothing.
+-- A settlement is accepted only if the worker still has the reservation, which is identified by seq
+-- and `nonce`, a random number per fetch.
 --
--- - Limits. A job with a group is blocked until its limits admit it. While job.admission is not 0,
---   the job counts against them. journal_changes() tells the limits that it no longer does. It
---   reads the old value, so it comes before the UPDATE that clears the column.
--- - Chains and batches. For their jobs (job.journaled), the same call reports JOB_EVENT_DONE or
---   JOB_EVENT_DEAD. With JOB_EVENT_NONE, the call concerns only limits.
--- - Unique keys. job.successor is a duplicate that waits for this job to release its key.
---   promote_successors() passes the key on.
+-- Limits, chains and batches are not updated here. journal_changes() appends an event to the
+-- journal, a table that workers process later. For a job that uses none of them, it does nothing.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- ---- jobs that stay reserved --------------------------------------------------------------------
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
@@ -56,7 +58,8 @@ BEGIN
         UPDATE @.job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
 
     WHEN {OP_FREE_KEY} THEN
-        -- `predecessor` is NULL as long as the job owns its unique key.
+        -- Release the job's unique key, which it owns as long as `predecessor` is NULL. If a
+        -- duplicate job (its successor) waits for the key, that job gets it.
         UPDATE @.job j SET predecessor = {KEY_RELEASED}
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
         IF successor_seq IS NOT NULL THEN
@@ -64,8 +67,9 @@ BEGIN
         END IF;
 
     WHEN {OP_STARTED} THEN
-        -- Keep all admission flags (~0) and add one. The call returns false if that changes
-        -- nothing, as for a job without limits.
+        -- job.admission has flags that say how the job counts against its limits. Report that it
+        -- keeps them all (~0) and gains one. The call returns false if that changes nothing, as for
+        -- a job without limits.
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
             kept_flags => ~0, added_flags => {ADMISSION_STARTED})
         THEN
@@ -75,6 +79,8 @@ BEGIN
     RETURN true;
 END $$;
 
+-- ---- ending reservations ------------------------------------------------------------------------
+
 -- Returns the elements of `items` that belong to the wanted jobs. `items` has one element per
 -- element of `seqs`: the items [a, b, c] of the jobs [7, 8, 9] give [a, c] for the jobs [7, 9]. If
 -- a job occurs twice, its first element counts.
@@ -83,9 +89,10 @@ RETURNS anyarray LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
--- Applies the outcome `op` to a series: jobs of one queue and one fetch, whose settlements differ
--- only in the array parameters, which have one element per job. The number of statements does not
--- depend on the number of jobs. Returns the accepted jobs, or NULL if there are none.
+-- Applies the outcome `op` to a series of similar jobs, so that 100 retries take no more statements
+-- than one. The jobs of a series come from one queue and one fetch. Their settlements differ only
+-- in the array parameters, which have one element per job. Returns the accepted jobs, or NULL if
+-- there are none.
 --
 -- The parameters, and the outcomes that use them:
 --
@@ -100,7 +107,8 @@ $$;
 --   awaits                             retry: the job waits for something, such as a signal, and
 --                                      the delay is the timeout
 --   new_header, new_body, new_rank     retry: a new payload and priority, or a NULL new_body
---   new_group                          retry, block: a new group, or NULL
+--   new_group                          retry, block: a new group (the name by which limits count
+--                                      jobs, such as a customer), or NULL
 --
 -- Every outcome increments `deliveries` and `fence` (the same count, but never reset). Counting the
 -- delivery here saves an update of the job's row when it is reserved.
@@ -121,8 +129,9 @@ DECLARE
     adds_detail boolean := num_nonnulls(history_entries[1], errors[1], results[1]) > 0;
     queue_name text;
     accepted bigint[];
-    -- A summary of the updated jobs. Each branch of step 2 selects the fields that it needs, and
-    -- always `seqs`, which lacks any job whose row was deleted manually.
+    -- What the UPDATE in step 2 has found, for use by the later statements. Its fields depend on
+    -- the outcome. changed.seqs always lists the updated jobs, and so lacks any whose row was
+    -- deleted manually.
     changed record;
 BEGIN
     -- Step 1: end those reservations that the worker still has.
@@ -144,8 +153,13 @@ BEGIN
     END IF;
 
     -- Step 2: move the jobs to their next state.
+    --
+    -- A job that its limits have allowed to run is "admitted", and counts against them until
+    -- job.admission is 0 again. journal_changes() reports that change. It reads the old value, so
+    -- it always comes before the UPDATE.
     CASE op
     WHEN {OP_DONE} THEN
+        -- Free the jobs' share of their limits, and let their chains and batches continue.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_DONE}, results => results);
         -- If the queue has a maximum size, make room for new jobs.
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
@@ -193,7 +207,8 @@ BEGIN
 
     WHEN {OP_RETRY} THEN
         -- A framework can give the retry a new payload, priority and group. A job that changes its
-        -- group no longer counts against the limits of the old one.
+        -- group no longer counts against the limits of the old one. JOB_EVENT_NONE reports only
+        -- that, and nothing to its chain or batch.
         IF new_body IS NOT NULL THEN
             IF new_group IS NOT NULL THEN
                 PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
@@ -204,9 +219,11 @@ BEGIN
                 group_name = coalesce(new_group, j.group_name)
             WHERE j.seq = ANY (seqs);
         END IF;
+
         -- While the job waits for its retry, it does not count against limits. It keeps only
         -- ADMISSION_ORDERED, so that the later jobs of an ordered group cannot overtake it.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
+
         -- Each job becomes delayed if it is not due yet. A job that is due becomes blocked if it
         -- has a group, and otherwise ready.
         WITH updated AS (
@@ -245,6 +262,7 @@ BEGIN
         IF changed.to_block IS NOT NULL THEN
             PERFORM @.block_jobs(changed.to_block);
         END IF;
+
         -- Wake idle workers for the due jobs, and tell them when the first delayed job is due.
         IF changed.due_count > 0 THEN
             PERFORM @.notify_queue(queue_name, now_ms, now_ms, changed.due_count);
@@ -278,9 +296,9 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN {OP_BLOCK} THEN
-        -- block_jobs() ends a job's admission, and puts a job that had one at the front of its
-        -- group. A job that changes its group was admitted by the old one, so its admission must
-        -- end before the change.
+        -- An admitted job has already waited for its turn, so block_jobs() puts it at the front of
+        -- its group. That must not happen if it moves to another group. In that case, first end its
+        -- admission in the old one.
         IF new_group IS NOT NULL THEN
             PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
         END IF;
@@ -304,7 +322,9 @@ BEGIN
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
         END IF;
     END IF;
-    -- Step 4: wake the clients that wait for ended jobs, and pass the jobs' unique keys on.
+
+    -- Step 4: wake the clients that wait for ended jobs, and pass each job's unique key to the
+    -- duplicate that waits for it (its successor).
     IF op IN ({OP_DONE}, {OP_DEAD}) THEN
         PERFORM @.notify_jobs_ended(changed.ids, now_ms);
         IF changed.successors IS NOT NULL THEN
@@ -314,11 +334,17 @@ BEGIN
     RETURN changed.seqs;
 END $$;
 
+-- ---- entry points -------------------------------------------------------------------------------
+
 -- Applies settlements in order, and returns the reservations of the accepted ones.
 --
--- Each settlement has FIELD_COUNT elements of `numbers`, and one of each array from `errors` to
--- new_bodies. The caller has divided the settlements into series, and marked the last of each with
--- FIELD_ENDS_SERIES. The loop collects a series in the series_ variables, and then applies it.
+-- `numbers` is a flattened table with one row of FIELD_COUNT integers per settlement. The other
+-- FIELD_* constants are its columns. Each array from `errors` to new_bodies has one element per
+-- settlement.
+--
+-- The caller has divided the settlements into series (see settle_series), and set FIELD_ENDS_SERIES
+-- in the last of each. For "retry, retry, dead", that column could be 0, 1, 1. The loop collects a
+-- series in the series_ variables, and then applies it.
 --
 -- A dead job's `failed` callback runs as a job of its own. hook_numbers and hook_strings describe
 -- those jobs, each of which is pushed only if its settlement is accepted.
@@ -352,6 +378,7 @@ BEGIN
         series_results := series_results || results[i];
         CONTINUE WHEN numbers[base + {FIELD_ENDS_SERIES}] = 0;
 
+        -- The series is complete. Its jobs share all other values, so take those of the last.
         job_nonce := numbers[base + {FIELD_NONCE}];
         op := numbers[base + {FIELD_OP}];
         IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
@@ -378,6 +405,8 @@ BEGIN
                 new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
         END IF;
+
+        -- Add the accepted jobs to the result.
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
                 -- Convert positions in the series, which ends at i, to positions in the call. If a
@@ -392,6 +421,8 @@ BEGIN
                 requeued := requeued || accepted;
             END IF;
         END IF;
+
+        -- Begin the next series.
         series_seqs := NULL;
         series_delays := NULL;
         series_errors := NULL;
@@ -440,8 +471,9 @@ BEGIN
         END LOOP;
     END LOOP;
 
-    -- Most jobs need only this DELETE. The others have to be reported in the journal, or have
-    -- related rows, and are handled below. has_detail is also set if the job has a successor.
+    -- Most jobs need only this DELETE. It leaves those that have related rows, count against a
+    -- limit (admission), or belong to a chain or batch (journaled). It also leaves those that must
+    -- pass on a unique key, for which has_detail is set too.
     DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
         AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;

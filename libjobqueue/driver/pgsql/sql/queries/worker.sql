@@ -1,11 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
--- A worker's calls of the stored functions in ../functions/, which describe their parameters. The
--- main one is exchange(), which acknowledges finished jobs and reserves new ones.
+-- The statements that a worker sends. Each only calls a stored function in ../functions/, which
+-- describes its parameters in full.
 --
--- `@.` stands for the store's schema. common.sql explains the notation.
+-- `@.` stands for the store's schema. common.sql explains the notation. A reservation is identified
+-- by `seq`, the job's primary key, and `nonce`, a random number per fetch.
 
 -- name: exchange
+-- Stores the outcomes of finished jobs and reserves new jobs, in one round trip.
+--
+--   done_*                        completed jobs that only need deleting
+--   settlement_numbers to bodies  all other outcomes, such as retries
+--   hook_*                        jobs to push that run the `failed` callbacks of dead jobs
+--   queues to marks_seq           the queues, and where to resume their scans (../../scan_start.c)
+--   max_*                         how much to reserve
+--   due_mark                      the time up to which delayed jobs have been made ready
+--   listener_key to wakeups       the connection's subscription to notifications of new jobs
+--   running_*                     the started jobs, which count as crashed if the worker dies
+--
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
 -- params: settlement_numbers, errors, history_entries, results, groups, headers, bodies
 -- params: hook_numbers, hook_strings
@@ -21,12 +33,13 @@ SELECT * FROM @.exchange(
     :running_seqs, :running_nonces, :skip_locked);
 
 -- name: attachments
--- Writes and reads the named values that are stored with a job.
+-- Writes and reads the named values that are stored with a job, such as intermediate results.
 -- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read, no_wait
 SELECT * FROM @.attachments(
     :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read, :no_wait);
 
 -- name: delete_stale_entries
+-- Repairs queues that list a job twice, after a fetch has failed with a unique violation.
 -- params: queues
 SELECT @.delete_stale_entries(:queues);
 
@@ -39,6 +52,7 @@ SELECT * FROM @.renew(
     :processes, :label, :status, :schedules);
 
 -- name: deregister
+-- Ends a stopping worker's notifications, and deletes its record unless it still has jobs.
 -- params: worker_id, listener_key
 SELECT @.deregister(:worker_id, :listener_key);
 
@@ -47,31 +61,40 @@ SELECT @.deregister(:worker_id, :listener_key);
 SELECT * FROM @.worker_reservations(:worker_id);
 
 -- name: list_workers
+-- Lists the workers that are alive or still have jobs.
 SELECT * FROM @.list_workers();
 
 -- name: poll
--- Checks for ready jobs, and registers an idle worker for notifications.
+-- Checks for ready jobs without reserving any, and subscribes an idle worker to notifications for
+-- listener_ttl milliseconds. The other parameters are as in exchange.
 -- params: queues, epochs, scan_modes, marks_at, marks_seq, listener_key, listener_ttl, due_mark
 SELECT * FROM @.poll(
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
 
 -- name: register_watch
--- Registers a long list of queues for notifications, once for many waits.
+-- Subscribes a worker that has many queues, so that it need not send their names for every wait.
 -- params: queues, listener_key, ttl
 SELECT @.register_watch(:queues, :listener_key, :ttl);
 
 -- name: find_work
+-- Lists the queues that have work now or within :ahead milliseconds, so that such a worker need not
+-- poll each one.
 -- params: ahead
 SELECT * FROM @.find_work(:ahead);
 
 -- name: has_ended
+-- Whether a job that the caller waits for is done, dead or deleted.
 -- params: id
 SELECT @.has_ended(:id);
 
 -- name: maintain
+-- Makes due jobs ready, takes back (rescues) the jobs of dead workers, and purges expired jobs. A
+-- crash is recorded in a job's history as entry_head, the worker's id and entry_tail. A job that is
+-- rescued max_stalls times in a row before it starts also counts as crashed.
 -- params: max_jobs, max_stalls, may_rescue, entry_head, entry_tail, due_mark
 SELECT * FROM @.maintain(:max_jobs, :max_stalls, :may_rescue, :entry_head, :entry_tail, :due_mark);
 
 -- name: rescue_ownerless_jobs
+-- Takes back the jobs of workers whose record was deleted manually.
 -- params: max_jobs, now
 SELECT @.rescue_orphans(:max_jobs, :now);
