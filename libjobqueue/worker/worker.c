@@ -694,7 +694,8 @@ int jobq_worker_stop_signal(const jobq_worker *worker)
 
 bool jobq_worker_is_replaced(const jobq_worker *worker)
 {
-    return worker->shared.control_block && atomic_load(&worker->shared.control_block->replaced);
+    return worker->shared.control_block &&
+           atomic_load(&worker->shared.control_block->is_being_replaced);
 }
 
 const char *jobq_worker_name(const jobq_worker *worker)

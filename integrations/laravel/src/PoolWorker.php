@@ -36,6 +36,9 @@ use JobQueue\Worker as NativeWorker;
  * The master fetches the jobs from the store, the database that holds them. A child goes through startChild(), then
  * prepareForJob() and handleJob() for each job, and finally stopChild().
  *
+ * A timeout reaches Laravel in one of two ways: at once in interruptJob() or, if the child had to be killed before any
+ * PHP code could run, at the job's next delivery in reportEarlierTimeout().
+ *
  * "Native" objects are the extension's. Overridden methods take ...$arguments because their parameters differ between
  * Laravel versions. The class has dynamic properties because only Laravel 13 declares jobsProcessed and
  * lastJobProcessedAt.
@@ -52,7 +55,7 @@ final class PoolWorker extends Worker
      * How long the checks of prepareForJob() stay valid while a child waits for a job: 30 ms. ControlFlags caches
      * Laravel's flags for another 30 ms, so a pause or restart applies within the documented 60 ms.
      */
-    private const PREPARED_FOR_NS = 30_000_000;
+    private const CHECKS_VALID_FOR_NS = 30_000_000;
 
     /** How long to remember that a timeout was reported. It has to outlast the job's remaining attempts. */
     private const TIMEOUT_MARKER_SECONDS = 30 * 86400;
@@ -63,38 +66,45 @@ final class PoolWorker extends Worker
     private ControlFlags $flags;
 
     private string $connectionName;
+
+    /** The timestamp of the last queue:restart when this child started. A different one means a new request. */
     private mixed $lastRestart = null;
+
     private int $startedAtNs;
     private bool $childStarted = false;
 
     /** The hrtime() until which prepareForJob() may skip its checks. 0 makes it repeat them. */
-    private int $preparedUntilNs = 0;
+    private int $checksValidUntilNs = 0;
 
     private bool $restartRequested = false;
 
     /** Whether no job has arrived since prepareForJob() last asked for one, so that WorkerIdle is due. */
-    private bool $awaitingJob = false;
+    private bool $isIdleEventDue = false;
 
     /** The job that a timeout would interrupt now. Null between jobs and during replayTimeout(). */
     private ?Job $interruptibleJob = null;
 
     /** @var array{int, ?string}|null the exit status and WorkerStopReason value, once this child is to be replaced */
-    private ?array $stopCause = null;
+    private ?array $exitStatusAndReason = null;
 
-    /** @param string $queueNames comma-separated, highest priority first */
+    /**
+     * @param Worker $laravelWorker the worker that queue:work would use, whose dependencies this one shares
+     * @param Queue $driver the queue connection to serve
+     * @param string $queueNames comma-separated, highest priority first
+     */
     public function __construct(
         private readonly Application $app,
-        Worker $stock,
+        Worker $laravelWorker,
         private readonly Queue $driver,
         private readonly string $queueNames,
         private readonly WorkerOptions $workerOptions,
     ) {
         parent::__construct(
-            $stock->manager,
-            $stock->events,
-            $stock->exceptions,
-            $stock->isDownForMaintenance,
-            $stock->resetScope,
+            $laravelWorker->manager,
+            $laravelWorker->events,
+            $laravelWorker->exceptions,
+            $laravelWorker->isDownForMaintenance,
+            $laravelWorker->resetScope,
         );
         $this->connectionName = $driver->getConnectionName();
         $this->flags = new ControlFlags($this->events);
@@ -114,6 +124,8 @@ final class PoolWorker extends Worker
     {
         $this->checkRequirements();
 
+        // One handler serves all jobs that Laravel has pushed, whose names have a common prefix. The pool emits
+        // 'looping' before each job, and starts none if the listener returns false.
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
             ->resolver(static fn(string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
@@ -130,6 +142,8 @@ final class PoolWorker extends Worker
 
         return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
     }
+
+    // ---- Overrides of Laravel's worker ------------------------------------------------------------------------------
 
     /**
      * Laravel's timeout handler calls this last, to end the process. It does nothing during replayTimeout(), where the
@@ -180,6 +194,7 @@ final class PoolWorker extends Worker
         parent::markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments);
     }
 
+    /** Prefers the exception whose stack trace shows where the job was when it timed out. */
     protected function timeoutExceededException($job, ...$arguments)
     {
         return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
@@ -217,6 +232,8 @@ final class PoolWorker extends Worker
             ),
         );
     }
+
+    // ---- In the master: setting up the pool -------------------------------------------------------------------------
 
     /** @throws \ValueError if the pool cannot run in this process */
     private function checkRequirements(): void
@@ -263,14 +280,16 @@ final class PoolWorker extends Worker
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,
                     ),
-                    // From this attempt on, the start is stored before the job runs. A job with --tries=1 then does not
-                    // run again after the whole worker is killed. A job with its own tries overrides this number.
+                    // If the whole worker is killed, only attempts whose start was stored count. Storing the start of
+                    // the last allowed attempt keeps a job with --tries=1 from running twice. A job with its own tries
+                    // overrides this number.
                     'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
+                    // --max-jobs and --max-time apply to the pool as a whole.
                     'recycleJobs' => max((int) $options->maxJobs, 0),
                     'recycleTime' => max((float) $options->maxTime, 0),
                     'recycleScope' => 'pool',
                     'forwardSignals' => true,
-                    // Laravel limits tries and memory, and prints the output.
+                    // These are turned off, because Laravel limits tries and memory, and prints the output.
                     'tries' => 0,
                     'recycleMemory' => 0,
                     'output' => 'quiet',
@@ -278,6 +297,8 @@ final class PoolWorker extends Worker
             static fn($value) => $value !== null,
         );
     }
+
+    // ---- In a child: starting, and the checks between jobs ----------------------------------------------------------
 
     private function startChild(): void
     {
@@ -304,7 +325,7 @@ final class PoolWorker extends Worker
         if ($this->restartPoolIfFlagged()) {
             return false;
         }
-        if (hrtime(true) < $this->preparedUntilNs) {
+        if (hrtime(true) < $this->checksValidUntilNs) {
             return true;
         }
         $this->raiseIdleEvent();
@@ -315,16 +336,16 @@ final class PoolWorker extends Worker
             ($this->resetScope)();
         }
         $mayTakeJob = $this->simulatePop();
-        $this->awaitingJob = true;
-        $this->preparedUntilNs = $mayTakeJob ? hrtime(true) + self::PREPARED_FOR_NS : 0;
+        $this->isIdleEventDue = true;
+        $this->checksValidUntilNs = $mayTakeJob ? hrtime(true) + self::CHECKS_VALID_FOR_NS : 0;
 
         return $mayTakeJob;
     }
 
     private function exitIfChildMustStop(): void
     {
-        $this->stopCause ??= $this->findStopCause();
-        if ($this->stopCause) {
+        $this->exitStatusAndReason ??= $this->findOwnReasonToExit();
+        if ($this->exitStatusAndReason) {
             // Pass on a pending queue:restart first. Otherwise the master could fork a replacement with the old code,
             // which could take a job before stopChild() requests the restart.
             rescue($this->restartPoolIfFlagged(...), report: false);
@@ -378,18 +399,20 @@ final class PoolWorker extends Worker
 
     private function raiseIdleEvent(): void
     {
-        if ($this->awaitingJob && class_exists(WorkerIdle::class)) {
+        if ($this->isIdleEventDue && class_exists(WorkerIdle::class)) {
             $this->events->dispatch(new WorkerIdle($this->connectionName, $this->queueNames, $this->workerOptions));
         }
-        $this->awaitingJob = false;
+        $this->isIdleEventDue = false;
     }
+
+    // ---- In a child: running a job, and timeouts --------------------------------------------------------------------
 
     /** Runs one job through Laravel's worker. Returns its result, for a parent job that waits for it. */
     private function handleJob(NativeJob $native): mixed
     {
         JobInternals::onInterrupt($native, $this->interruptJob(...));
-        $this->awaitingJob = false;
-        $this->preparedUntilNs = 0;
+        $this->isIdleEventDue = false;
+        $this->checksValidUntilNs = 0;
         $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
         $this->jobsProcessed++;
         try {
@@ -398,7 +421,7 @@ final class PoolWorker extends Worker
         } catch (\Throwable $e) {
             // runJob() catches the job's exceptions, so Laravel itself has failed, perhaps because a deployment has
             // removed its files. queue:work would exit, and so does this child.
-            $this->stopCause = [self::EXIT_ERROR, null];
+            $this->exitStatusAndReason = [self::EXIT_ERROR, null];
             $this->exceptions->report($e);
         } finally {
             $this->interruptibleJob = null;
@@ -495,6 +518,8 @@ final class PoolWorker extends Worker
         $job->previousAttempt = false;
     }
 
+    // ---- In a child: reporting what the pool has detected -----------------------------------------------------------
+
     /**
      * Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks
      * are updated.
@@ -504,7 +529,7 @@ final class PoolWorker extends Worker
         if ($info->state !== State::Dead || DeadJob::wasFailedByLaravel($info) || Payload::envelopeOf($info) === null) {
             return;
         }
-        $this->preparedUntilNs = 0;
+        $this->checksValidUntilNs = 0;
         if ($this->resetScope) {
             ($this->resetScope)();
         }
@@ -531,12 +556,14 @@ final class PoolWorker extends Worker
         );
     }
 
+    // ---- In a child: stopping ---------------------------------------------------------------------------------------
+
     /**
-     * Returns a value for $stopCause if this child has to stop, and otherwise null.
+     * Returns the exit status and WorkerStopReason value if this child's own state requires it to stop, or else null.
      *
      * @return array{int, ?string}|null
      */
-    private function findStopCause(): ?array
+    private function findOwnReasonToExit(): ?array
     {
         $options = $this->workerOptions;
 
@@ -573,17 +600,21 @@ final class PoolWorker extends Worker
     {
         $this->raiseIdleEvent();
         if ($this->childStarted) {
-            // A replacement would take the timestamp of a pending queue:restart as its baseline, and never restart.
+            // Pass on a pending queue:restart. The child that replaces this one would read its timestamp into
+            // $lastRestart, and so take it for an old request.
             rescue($this->restartPoolIfFlagged(...), report: false);
         }
         [$status, $reason] =
-            $this->stopCause ?? ($this->findStopCause() ?? [self::EXIT_SUCCESS, $this->poolStopReason()]);
+            $this->exitStatusAndReason ??
+            ($this->findOwnReasonToExit() ?? [self::EXIT_SUCCESS, $this->poolStopReason()]);
         $this->callInherited('stop', [
             'status' => $status,
             'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
         ]);
         $this->app->terminate();
     }
+
+    // ---- Helpers ----------------------------------------------------------------------------------------------------
 
     /**
      * Calls code that runs outside any job, and rolls back the transactions that it leaves open. If it throws, for

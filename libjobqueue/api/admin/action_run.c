@@ -29,7 +29,7 @@ bool jobq__action_is_out_of_time(const jobq__action_run *run)
     return run->action->budget_ms && remaining_ms(run) <= 0;
 }
 
-int jobq__action_count(jobq__action_run *run, int64_t affected)
+int jobq__action_add_affected(jobq__action_run *run, int64_t affected)
 {
     jobq_action *action = run->action;
 
@@ -58,12 +58,12 @@ void jobq__action_explain_skip(jobq__action_run *run, const char *message)
     char *reason = run->action->skip_reason;
     const size_t n = strlen(reason);
 
-    for (size_t i = 0; i < run->cause_count; i++)
-        if (run->causes[i] == cause)
+    for (size_t i = 0; i < run->skip_cause_count; i++)
+        if (run->skip_cause_hashes[i] == cause)
             return;
-    if (run->cause_count == JOBQ__MAX_SKIP_CAUSES)
+    if (run->skip_cause_count == JOBQ__MAX_SKIP_CAUSES)
         return;
-    run->causes[run->cause_count++] = cause;
+    run->skip_cause_hashes[run->skip_cause_count++] = cause;
     jobq__format(reason + n, JOBQ_SKIP_REASON_SIZE - n, "%s%s", n ? "; also, " : "", message);
 }
 
@@ -130,8 +130,8 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
 
 /* Writes the cursor for the next call. The numbers 3 and 40 and the string "abc" give
  * "3.40.abc". */
-void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t count,
-                       const char *string)
+void jobq__action_save_cursor(jobq__action_run *run, int64_t *const *numbers, size_t count,
+                              const char *string)
 {
     char *next = run->action->scan.next;
     size_t n = 0;
@@ -145,8 +145,8 @@ void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t co
 
 /* Parses the cursor that the caller has passed, if any, and clears the one that will be
  * returned. */
-int jobq__action_restore(const jobq__action_run *run, int64_t *const *numbers, size_t count,
-                         char string_out[JOBQ_SCAN_CURSOR_SIZE])
+int jobq__action_restore_cursor(const jobq__action_run *run, int64_t *const *numbers, size_t count,
+                                char string_out[JOBQ_SCAN_CURSOR_SIZE])
 {
     const char *text = run->action->after;
 

@@ -15,31 +15,39 @@
 
 enum { JOBQ__ACTION_BATCH = 400 /* jobs per store call */, JOBQ__MAX_SKIP_CAUSES = 4 };
 
-/* One call of jobq_queue_apply. */
+/* The state of one call of jobq_queue_apply, the public function that runs an action. */
 typedef struct {
     jobq_queue *queue;
-    jobq_action *action;
+    jobq_action *action;       /* the caller's request, which also receives the results */
     jobq__selection selection; /* the parsed filter */
     bool is_erasure; /* the action deletes one person's jobs and all derived data (erase.c) */
-    /* The dead jobs whose `failed` callback the erasure has deleted before it could run. */
-    jobq__id_set jobs_without_hook;
-    int64_t started_ms;                     /* on the monotonic clock */
-    uint64_t causes[JOBQ__MAX_SKIP_CAUSES]; /* hashes of the messages in action->skip_reason */
-    size_t cause_count;
+    /* An erasure can delete a dead job's `failed` callback (its hook) before that has run. These
+     * are the ids of such jobs. Their framework must still be told to clean up, such as to release
+     * locks. */
+    jobq__id_set jobs_with_erased_hook;
+    int64_t started_ms;                                /* on the monotonic clock */
+    uint64_t skip_cause_hashes[JOBQ__MAX_SKIP_CAUSES]; /* of the messages in action->skip_reason */
+    size_t skip_cause_count;
 } jobq__action_run;
 
-bool jobq__action_is_out_of_time(const jobq__action_run *run);
+/* ---- counting changed and skipped jobs ------------------------------------------------------- */
+
 /* Adds to action->affected and calls the progress callback. Returns 0, or JOBQ_ECALLBACK if that
  * callback wants the action to stop. */
-int jobq__action_count(jobq__action_run *run, int64_t affected);
+int jobq__action_add_affected(jobq__action_run *run, int64_t affected);
 /* Appends a message to action->skip_reason, unless an earlier one differs only in its quoted parts,
- * such as a job's id. */
+ * such as a job's id. At most JOBQ__MAX_SKIP_CAUSES messages are kept. */
 void jobq__action_explain_skip(jobq__action_run *run, const char *message);
 /* Increments action->skipped, and passes the formatted message to jobq__action_explain_skip. */
 void jobq__action_skip(jobq__action_run *run, const char *format, ...) JOBQ_PRINTF(2, 3);
-/* Returns 0, or sets and returns JOBQ_EINCOMPLETE if the action has skipped jobs. */
+/* Returns 0, or sets and returns JOBQ_EINCOMPLETE if the action has skipped jobs, unless it is a
+ * dry run. */
 int jobq__action_result(const jobq_action *action);
 
+/* ---- iterating within the budget ------------------------------------------------------------- */
+
+/* Always false for an action without a budget. */
+bool jobq__action_is_out_of_time(const jobq__action_run *run);
 /* Calls `visit` for the selected jobs after `cursor`, which is "" at the start. With `has_budget`,
  * it stops when the action's time is up. `cursor` then says where to continue, and is "" if the
  * scan is complete. Returns 0, or the error code of the scan or of `visit`. */
@@ -47,13 +55,18 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
                       char cursor[JOBQ_SCAN_CURSOR_SIZE],
                       int (*visit)(void *context, const jobq_info *job), void *context);
 
-/* Encodes the caller's position, which consists of `count` numbers and a string, as the cursor for
- * the next call (action->scan.next). */
-void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t count,
-                       const char *string);
-/* Decodes such a cursor from action->after. If that is NULL, the numbers stay unchanged and the
- * string is "". Returns 0 or JOBQ_EINVAL. */
-int jobq__action_restore(const jobq__action_run *run, int64_t *const *numbers, size_t count,
-                         char string_out[JOBQ_SCAN_CURSOR_SIZE]);
+/* ---- continuing in the next call ------------------------------------------------------------- */
+
+/* Builds the cursor that an unfinished action returns to its caller, in action->scan.next.
+ * `numbers` points to the `count` variables that the next call needs, such as the current phase.
+ * `string` is typically the position from jobq__action_scan. For example, 3, 40 and "abc" give
+ * "3.40.abc". */
+void jobq__action_save_cursor(jobq__action_run *run, int64_t *const *numbers, size_t count,
+                              const char *string);
+/* Sets the same variables from the cursor that the caller has passed back in action->after. The
+ * first call has no cursor, so the numbers stay unchanged and the string is "". Returns 0 or
+ * JOBQ_EINVAL. */
+int jobq__action_restore_cursor(const jobq__action_run *run, int64_t *const *numbers, size_t count,
+                                char string_out[JOBQ_SCAN_CURSOR_SIZE]);
 
 #endif

@@ -161,8 +161,8 @@ static int delete_jobs(jobq__erasure *erasure)
 /* A failure hook is an internal job that runs a dead job's `failed` callback. It must be erased
  * too, because it contains the dead job's error message. */
 
-/* Deletes a hook unless it has just started. Its job is added to `jobs_without_hook`, so that the
- * framework is later told to do the hook's cleanup, such as releasing locks. */
+/* Deletes a hook unless it has just started. Its job is added to `jobs_with_erased_hook`, so that
+ * the framework is later told to do the hook's cleanup, such as releasing locks. */
 static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
 {
     int result = 0;
@@ -170,7 +170,8 @@ static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, 
                                    .count = 1, .results = &result};
     const int rc = jobq__store_update_jobs(erasure->store, &deletion);
 
-    return rc < 0 || result < 0 ? rc : jobq__id_set_add(&erasure->run->jobs_without_hook, job_id);
+    return rc < 0 || result < 0 ? rc
+                                : jobq__id_set_add(&erasure->run->jobs_with_erased_hook, job_id);
 }
 
 /* Returns 1 if the erasure applies to the hook of the job `job_id`, 0 if not, or an error code. */
@@ -410,6 +411,6 @@ int jobq__erase_matches(jobq__action_run *run)
                                   report_schedule, run);
     rc = rc < 0 ? rc : erase_external_records(&erasure);
     jobq__erasure_free(&erasure);
-    jobq__id_set_free(&run->jobs_without_hook);
+    jobq__id_set_free(&run->jobs_with_erased_hook);
     return rc;
 }

@@ -241,7 +241,7 @@ bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
         return false;
     /* A dead job's `failed` callback (its hook) has already cleaned up, unless this erasure deleted
      * the callback before it could run. */
-    return record->state != JOBQ_DEAD || jobq__id_set_has(&run->jobs_without_hook, record->id);
+    return record->state != JOBQ_DEAD || jobq__id_set_has(&run->jobs_with_erased_hook, record->id);
 }
 
 void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)

@@ -310,7 +310,7 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
     }
 
     record_results(pass, batch, results, n);
-    return jobq__action_count(pass->run, pass->moved - moved_before);
+    return jobq__action_add_affected(pass->run, pass->moved - moved_before);
 }
 
 /* Deletes the state of the groups whose jobs have all left. A worker would do that, but the source
@@ -551,8 +551,8 @@ int jobq__move_matches(jobq__action_run *run)
     int64_t *const cursor_fields[] = {&progress.empty_passes, &progress.waited_ms};
     jobq__names queues = {0};
     bool has_begun = false, is_unfinished = false;
-    int rc =
-        jobq__action_restore(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields), progress.queue);
+    int rc = jobq__action_restore_cursor(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields),
+                                         progress.queue);
 
     rc = rc < 0 ? rc : jobq_queue_names(run->queue, &queues.names, &queues.count);
     for (size_t i = 0; i < queues.count && rc == 0 && !is_unfinished; i++) {
@@ -568,7 +568,8 @@ int jobq__move_matches(jobq__action_run *run)
     }
 
     if (is_unfinished)
-        jobq__action_save(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields), progress.queue);
+        jobq__action_save_cursor(run, cursor_fields, JOBQ_ARRAY_LENGTH(cursor_fields),
+                                 progress.queue);
     jobq_names_free(queues.names, queues.count);
     return rc < 0 ? rc : 0;
 }

@@ -194,7 +194,7 @@ static int flush_batch(removal_state *removal)
     if (affected < 0)
         return (int)affected;
     removal->found.changed += affected;
-    return jobq__action_count(removal->run, affected);
+    return jobq__action_add_affected(removal->run, affected);
 }
 
 /* Whether this action would ask the job to stop, but it already has a request at least as
@@ -254,7 +254,7 @@ static int cancel_by_undoing(removal_state *removal, const jobq_record *job, boo
 
     catch_up_flows(removal->run->queue->store, &removal->batch.flow_queues);
     removal->found.changed++;
-    return jobq__action_count(removal->run, 1);
+    return jobq__action_add_affected(removal->run, 1);
 }
 
 /* Completes the batch's next entry, and flushes the batch if it is full. */
@@ -416,7 +416,7 @@ static int delete_and_notify(removal_state *removal, const jobq_info *job)
         return (int)deleted;
     removal->found.changed++;
     jobq__eraser_notify(removal->run, job);
-    return jobq__action_count(removal->run, deleted);
+    return jobq__action_add_affected(removal->run, deleted);
 }
 
 /* For a dry run: counts the job as deletable or as having pending undos. */
@@ -794,12 +794,13 @@ static int continue_at_cursor(removal_state *removal)
                                  &removal->found.running,
                                  &removal->found.with_undos,
                                  &removal->summaries_before_ms};
-    int rc =
-        jobq__action_restore(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
+    int rc = jobq__action_restore_cursor(removal->run, position, JOBQ_ARRAY_LENGTH(position),
+                                         removal->cursor);
 
     rc = rc < 0 ? rc : continue_removal(removal);
     if (rc == OUT_OF_TIME)
-        jobq__action_save(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
+        jobq__action_save_cursor(removal->run, position, JOBQ_ARRAY_LENGTH(position),
+                                 removal->cursor);
     return rc < 0 ? rc : 0;
 }
 

@@ -93,8 +93,9 @@ static int make_checked_candidate(retry_state *retrier, const jobq_info *job, ca
         return 0;
     }
     out->keeps_undos = retrier->checker.keeps_undos;
-    if (*retrier->checker.keyed_ancestor && !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
-        out->required_ancestor = retrier->checker.keyed_ancestor;
+    if (*retrier->checker.ancestor_with_unique_key &&
+        !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
+        out->required_ancestor = retrier->checker.ancestor_with_unique_key;
     return out->result;
 }
 
@@ -239,7 +240,7 @@ static int record_results(retry_state *retrier, candidate *jobs, size_t count,
         if (job->result_out)
             *job->result_out = job->result;
     }
-    return jobq__action_count(retrier->run, affected);
+    return jobq__action_add_affected(retrier->run, affected);
 }
 
 /* Retries as many of the `count` jobs as fit into one store call, and sets and counts their
@@ -662,7 +663,7 @@ static int continue_retry(filter_retry *call)
     jobq__action_run *run = call->retrier.run;
     int64_t *const numbers[] = {&call->phase, &call->last_enqueued_at_ms, &call->last_sequence};
     char string[JOBQ_SCAN_CURSOR_SIZE] = "";
-    int rc = jobq__action_restore(run, numbers, JOBQ_ARRAY_LENGTH(numbers), string);
+    int rc = jobq__action_restore_cursor(run, numbers, JOBQ_ARRAY_LENGTH(numbers), string);
 
     if (rc < 0)
         return rc;
@@ -675,8 +676,8 @@ static int continue_retry(filter_retry *call)
     }
     if (rc <= 0)
         return rc;
-    jobq__action_save(run, numbers, JOBQ_ARRAY_LENGTH(numbers),
-                      call->phase == PHASE_GROUPS ? call->last_id : call->scan_cursor);
+    jobq__action_save_cursor(run, numbers, JOBQ_ARRAY_LENGTH(numbers),
+                             call->phase == PHASE_GROUPS ? call->last_id : call->scan_cursor);
     return 0;
 }
 

@@ -26,6 +26,8 @@
 
 enum { MAX_ANCESTORS = 32 }; /* bounds the recursion; further ancestors are assumed to run */
 
+/* ---- deadlines ------------------------------------------------------------------------------- */
+
 static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
                            const jobq__header *header)
 {
@@ -55,6 +57,8 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
                            reason == JOBQ__REASON_EXPIRED ? "expires" : "retry_until");
 }
 
+/* ---- child jobs and flows -------------------------------------------------------------------- */
+
 /* Returns 1 if this command also retries the dead parent and keeps its steps, 0 if not, or an error
  * code. A parent that has lost its steps no longer knows its children. */
 static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info *parent)
@@ -71,10 +75,11 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     rc = jobq__retry_check(checker, parent);
     checker->depth--;
 
-    /* The store will refuse the parent's retry if another job has taken its unique key. The caller
-     * gets the parent's id, so that it can then skip the child too. */
+    /* The store will refuse the parent's retry if another job has taken its unique key, which is
+     * not known yet. The caller gets the parent's id, so that it can then skip the child too. */
     if (record->unique.p)
-        jobq__format(checker->keyed_ancestor, JOBQ_ID_SIZE, "%s", (const char *)record->id.p);
+        jobq__format(checker->ancestor_with_unique_key, JOBQ_ID_SIZE, "%s",
+                     (const char *)record->id.p);
     if (rc == JOBQ_EINVAL)
         return 0;
     return rc < 0 ? rc : 1;
@@ -86,8 +91,9 @@ static bool was_retried_manually(const jobq_record *job)
     return job->deadline_base_ms != job->enqueued_at_ms;
 }
 
-/* Returns 1 if the parent will wait for these children again, 0 if not, or an error code. For
- * example, a child has died and its parent with it, and the user now retries both. */
+/* For a parent that is not waiting now: returns 1 if it will wait for these children again, 0 if
+ * not, or an error code. For example, a child has died and its parent with it, and the user now
+ * retries both. */
 static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent,
                            const jobq__flow_summary *children)
 {
@@ -101,11 +107,11 @@ static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent
         if (resumes <= 0)
             return resumes;
     } else if (!was_retried_manually(record)) {
-        return 0;
+        return 0; /* it has stopped waiting, and only a retry would take it back to that wait */
     }
     /* The parent runs again. Its stored steps show whether it is already past this wait. */
-    return jobq__steps_will_continue_call(checker->queue->store, record, children->id,
-                                          children->generation);
+    return jobq__steps_will_wait_for_children(checker->queue->store, record, children->id,
+                                              children->generation);
 }
 
 /* A child job runs only if its parent waits for it, or is about to do so again. `home` is the queue
@@ -144,13 +150,14 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
 static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                       const jobq__flow_link *flow)
 {
+    /* The id of a flow's job contains an index. Callbacks are numbered above the members. */
     const int64_t index = jobq__member_index(flow->id, job->id);
     const bool is_member = index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX;
     jobq__flow_summary summary;
     jobq__txn txn;
     int rc = 0;
 
-    if (!is_member || jobq__slice_equal(flow->id, jobq__slice_text(checker->runnable_flow)))
+    if (!is_member || jobq__slice_equal(flow->id, jobq__slice_text(checker->last_accepted_flow)))
         return 0;
     jobq__txn_init(&txn, checker->queue->store, flow->home);
     if (!jobq__flow_summary_get(&txn, flow->id, &summary))
@@ -165,13 +172,16 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                              jobq_flow_state_name((jobq_flow_state)summary.state));
     jobq__txn_free(&txn);
 
-    /* Remember the flow, so that its other members skip this check. If the check has set
-     * keyed_ancestor, each member needs that output, and must be checked again. */
-    if (rc == 0 && !*checker->keyed_ancestor)
-        jobq__format(checker->runnable_flow, sizeof(checker->runnable_flow), "%.*s",
+    /* A command often retries many members of one flow, so let the next ones skip this check. The
+     * exception is a flow that depends on an ancestor with a unique key: the caller needs that
+     * ancestor's id for each member, and only the check provides it. */
+    if (rc == 0 && !*checker->ancestor_with_unique_key)
+        jobq__format(checker->last_accepted_flow, sizeof(checker->last_accepted_flow), "%.*s",
                      (int)flow->id.n, (const char *)flow->id.p);
     return rc;
 }
+
+/* ---- all checks together --------------------------------------------------------------------- */
 
 /* Checks the job's deadlines, its flow, and the batch that a framework may keep for it. */
 static int check_start(jobq__retry_checker *checker, const jobq_info *job)
@@ -199,7 +209,9 @@ static bool is_undoing(const jobq__undos *undos)
     return undos->is_requested && undos->pending > 0;
 }
 
-/* Also sets the outputs checker->keyed_ancestor and checker->keeps_undos (retry_check.h). */
+/* Returns 0 if the job would run, JOBQ_EINVAL if not, or another error code. It also sets:
+ * - checker->ancestor_with_unique_key: "", or a dead job whose retry must succeed first.
+ * - checker->keeps_undos: whether a fresh retry has records of undos to preserve. */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 {
     jobq__store *store = checker->queue->store;
@@ -209,7 +221,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     jobq__undos undos; /* includes the job's stored steps */
     int rc = jobq__undos_read(store, job->record, &batch, &undos);
 
-    checker->keyed_ancestor[0] = '\0';
+    checker->ancestor_with_unique_key[0] = '\0';
     if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
         if (rc == 0 && !is_fresh && !is_forced) /* would it only replay a stored failure? */
@@ -222,5 +234,6 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     if (rc == 0 && checker->keeps_undos)
         rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);
     jobq__batch_free(&batch);
+    /* If the job has been deleted meanwhile, the retry itself will find that out. */
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }

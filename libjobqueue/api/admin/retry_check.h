@@ -20,15 +20,15 @@ typedef struct {
     const void *context;
 
     /* Initially zero: */
-    int64_t now_ms;                        /* on the store's clock; read when first needed */
-    char runnable_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
-    int depth;                             /* how many ancestors of a job are being checked */
-    jobq__cancelled_batch_cache batch;     /* the framework's batch that was looked up last */
+    int64_t now_ms;                             /* on the store's clock; read when first needed */
+    char last_accepted_flow[JOBQ_FLOW_ID_SIZE]; /* its members need no further check */
+    int depth;                                  /* how many ancestors of a job are being checked */
+    jobq__cancelled_batch_cache batch;          /* the framework's batch that was looked up last */
 
     /* Output of a successful check: "", or the id of a dead parent (or further ancestor) with a
      * unique key. Its retry fails if that key is in use, and the caller must then skip this job
      * too. */
-    char keyed_ancestor[JOBQ_ID_SIZE];
+    char ancestor_with_unique_key[JOBQ_ID_SIZE];
     /* Output: the retry discards the job's stored steps (JOBQ_RETRY_FRESH), but some have undos
      * (functions that compensate them), whose records the caller must keep. */
     bool keeps_undos;

@@ -148,8 +148,8 @@ static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step 
 }
 
 /* Returns 1 if the parent `job` will wait for the batch again, 0 if not, or an error code. */
-int jobq__steps_will_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
-                                   int64_t generation)
+int jobq__steps_will_wait_for_children(jobq__store *store, const jobq_record *job, jobq_slice flow,
+                                       int64_t generation)
 {
     jobq_batch batch = {0};
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};

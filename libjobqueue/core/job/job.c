@@ -536,8 +536,8 @@ int jobq_job_interrupted(jobq_job *job)
 /* Returns the timeout or stop request that this run was sent, even if it has been consumed. */
 int jobq__job_interruption(const jobq_job *job)
 {
-    return job && job->ops && job->ops->interruption ? job->ops->interruption(job)
-                                                     : JOBQ_INTERRUPT_NONE;
+    return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
+                                                       : JOBQ_INTERRUPT_NONE;
 }
 
 static void set_timeout_error(jobq_job *job)

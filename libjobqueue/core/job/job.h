@@ -22,6 +22,8 @@
 #include "core/job/revision.h"
 #include "driver/driver.h"
 
+/* ---- what the job's owner provides ----------------------------------------------------------- */
+
 /* Store access that a job borrows from its owner for one statement. */
 typedef struct {
     jobq__store *store;
@@ -33,23 +35,30 @@ typedef struct {
 /* Unless noted otherwise, each member implements the public jobq_job_* function of the same
  * name. */
 typedef struct {
+    /* Ends the attempt with this outcome. */
     int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
     /* Notes the outcome to use if this process dies before `settle`. May be NULL. */
     void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
-    int (*extend)(jobq_job *job);
-    int (*keep_alive)(jobq_job *job);    /* NULL if a worker renews the lease */
-    void (*reset_limits)(jobq_job *job); /* restarts the job's timeout; may be NULL */
-    bool (*is_lost)(const jobq_job *job);
+
+    int (*extend)(jobq_job *job);         /* renews the lease, the job's time-limited reservation */
+    int (*keep_alive)(jobq_job *job);     /* NULL if a worker renews the lease */
+    void (*reset_limits)(jobq_job *job);  /* restarts the job's timeout; may be NULL */
+    bool (*is_lost)(const jobq_job *job); /* whether the lease was lost */
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
-    /* Returns a new timeout or stop request as JOBQ_INTERRUPT_*, and marks it as noticed. */
+
+    /* Returns JOBQ_INTERRUPT_* if the job has timed out or must stop. Each such interrupt is
+     * returned only once, so that the handler gets one exception for it. */
     int (*interrupted)(jobq_job *job);
-    /* Like `interrupted`, but changes nothing, and also returns a noticed request. May be NULL. */
-    int (*interruption)(const jobq_job *job);
+    /* Returns the interrupt without consuming it, even if `interrupted` has returned it. May be
+     * NULL. */
+    int (*peek_interrupt)(const jobq_job *job);
+
     void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Returns the ring buffer for the job's log, or NULL. Without this, the job allocates one. */
     jobq__log_ring *(*open_log)(jobq_job *job);
+
     /* Lends the store to the job for one operation. Returns 0 or an error code. */
     int (*acquire_store)(jobq_job *job, jobq__job_store_access *access);
     /* Takes the store back. May be NULL. `for_done` is set if the handler has asked for SQL that
@@ -57,6 +66,8 @@ typedef struct {
      * must then expect the job to disappear from the store. */
     void (*release_store)(jobq_job *job, jobq__job_store_access *access, bool for_done);
 } jobq__job_ops;
+
+/* ---- the job --------------------------------------------------------------------------------- */
 
 struct jobq_job {
     const jobq__job_ops *ops; /* NULL in the read-only copy that an event listener receives */
@@ -68,16 +79,18 @@ struct jobq_job {
     char id[JOBQ_ID_SIZE];
     jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
     jobq__header header;                        /* the options and context given to the push */
-    int header_error; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
-    jobq_counters counters;
+    int header_error;       /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
+    jobq_counters counters; /* its deliveries, failures, crashes and so on */
     jobq_lease_token token; /* identifies this delivery to the store */
     int64_t fence;          /* a fencing token: counts all deliveries, and is never reset */
     int64_t enqueued_at_ms;
     int64_t deadline_base_ms; /* the time from which a relative deadline counts */
     int32_t version;
     uint8_t priority;
-    jobq__policy policy;       /* the effective options, such as tries, backoff and timeout */
-    bool has_resolved_options; /* its handler's options are in worker->resolved_conf */
+    jobq__policy policy; /* the effective options, such as tries, backoff and timeout */
+    /* The application's resolver callback has supplied the handler, with options of its own. They
+     * are in worker->resolved_conf. */
+    bool has_resolved_options;
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
     int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
@@ -91,8 +104,10 @@ struct jobq_job {
      * must be recorded instead (cause.c). */
     jobq__cause cause;
     jobq__job_error previous_error;
-    jobq__log_ring *own_log;     /* allocated on first use, unless there is ops->open_log */
-    uint64_t secrets_epoch;      /* secrets revealed since this epoch are masked (secrets.h) */
+    jobq__log_ring *own_log; /* allocated on first use, unless there is ops->open_log */
+    /* Marks the start of the attempt. Secrets that the process has decrypted since then are masked
+     * in the job's errors and log (secrets.h). */
+    uint64_t secrets_epoch;
     uint16_t hidden_value_count; /* payload values that are registered for masking */
     bool hides_messages;         /* exception messages are replaced with "(hidden)" */
 
@@ -108,11 +123,16 @@ struct jobq_job {
     char fingerprint[65]; /* hex SHA-256 of name, version and body; computed on first use */
 
     /* How the run has ended. */
-    bool cooperative;             /* an interruption has left the process safe to reuse */
-    jobq_outcome handler_outcome; /* as reported, before a suspension overrides `outcome` */
-    bool is_throttled;            /* releasing the job does not count towards max_releases */
-    bool settled;                 /* the attempt has ended with the outcome below */
-    bool lease_lost;              /* the store rejected the settlement because the lease was lost */
+
+    /* The handler can only have been interrupted where it expects that, such as at an `await`, so
+     * its process is safe to reuse. */
+    bool cooperative;
+    /* What the handler has reported. It differs from `outcome` if, for example, the handler catches
+     * the exception that suspends the job and returns normally: the job is still suspended. */
+    jobq_outcome handler_outcome;
+    bool is_throttled; /* releasing the job does not count towards max_releases */
+    bool settled;      /* the attempt has ended with the outcome below */
+    bool lease_lost;   /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
 
     /* Steps and suspension. */
@@ -125,9 +145,10 @@ struct jobq_job {
     jobq__job_error suspension_error; /* why a step will be retried, or why the job must_fail */
     bool has_concurrent_steps;        /* the handler runs steps in concurrent branches */
 
-    /* Set by jobq__job_force_failure. */
+    /* The library has decided that the job fails, whatever the handler reports. These are set by
+     * jobq__job_force_failure. */
     bool must_fail;
-    uint8_t forced_outcome, forced_reason;
+    uint8_t forced_outcome, forced_reason; /* a jobq_outcome and a JOBQ__REASON_* */
 
     /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
     struct jobq__undo_run *undo_run;
@@ -136,9 +157,12 @@ struct jobq_job {
     int64_t limits_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
     bool has_reset_counters;      /* the counts of failures were reset in this run */
 
-    /* A running step that is not in the store yet. The worker shows it in its status. */
+    /* A running step that has no record in the store yet. The worker includes it in its status, so
+     * that operators can still see what the job is doing. */
     jobq_running_step unstored_step;
 };
+
+/* ---- setting up and freeing ------------------------------------------------------------------ */
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
  * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
@@ -149,17 +173,32 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
  * must have been read. */
 void jobq__job_add_sensitive_values(jobq_job *job);
 
+/* Clears the job for reuse, keeping its buffers and its owner. */
+void jobq__job_reset(jobq_job *job);
+
+/* Frees the job's buffers, but not the struct itself. */
+void jobq__job_release_memory(jobq_job *job);
+
+/* ---- checks and errors ----------------------------------------------------------------------- */
+
 /* Returns 0 if the job is not settled yet. Otherwise sets and returns an error: JOBQ_ELEASE if the
  * store has rejected the settlement, or else `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);
 
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
 
-/* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
+/* Returns the job's JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume it. */
 int jobq__job_interruption(const jobq_job *job);
 
 /* Returns JOBQ_ELEASE if the handler was interrupted, and otherwise 0. */
 int jobq__job_check_uninterrupted(const jobq_job *job);
+
+/* Copies an error into `arena`, with secrets masked and with sanitized, NUL-terminated strings. The
+ * copy has placeholder texts if memory runs out. */
+jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
+                                     jobq__job_error error);
+
+/* ---- for handlers with steps ----------------------------------------------------------------- */
 
 /* Ends the run: the job will continue after `delay_ms`. Only the first call has an effect. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
@@ -181,10 +220,7 @@ static inline int64_t jobq__job_retry_fence(const jobq_job *job)
  * when a step was stored, because the job has then made progress. */
 void jobq__job_reset_limits(jobq_job *job);
 
-/* Copies an error into `arena`, with secrets masked and with sanitized, NUL-terminated strings. The
- * copy has placeholder texts if memory runs out. */
-jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
-                                     jobq__job_error error);
+/* ---- progress and result --------------------------------------------------------------------- */
 
 int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
 
@@ -199,11 +235,7 @@ static inline bool jobq__job_has_stored_result(const jobq_job *job)
     return job->has_progress_or_result || job->policy.in_flow;
 }
 
-/* Returns the revision that a settlement with this outcome stores, or an absent slice. */
-static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
-{
-    return jobq__outcome_takes_revision(outcome) ? job->revision : (jobq_slice){0};
-}
+/* ---- using the store while the job runs ------------------------------------------------------ */
 
 /* Borrows the store from the job's owner, and empties job->scratch. Returns 0 or an error code. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
@@ -214,16 +246,21 @@ int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool 
 /* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */
 const jobq_record *jobq__job_find_record(jobq_job *job);
 
+/* Estimates the store's current time from the time elapsed since the delivery. */
+int64_t jobq__job_store_now(const jobq_job *job);
+
+/* ---- settling -------------------------------------------------------------------------------- */
+
 /* Corrects *outcome and the job's error before the job is settled, if a failure was forced or a
  * framework has reported the real cause, such as a timeout (cause.c). */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome);
 
-/* Clears the job for reuse, keeping its buffers and its owner. */
-void jobq__job_reset(jobq_job *job);
-void jobq__job_release_memory(jobq_job *job);
-
-/* Estimates the store's current time from the time elapsed since the delivery. */
-int64_t jobq__job_store_now(const jobq_job *job);
+/* Returns the new payload and options that the handler has set for its retry. The slice has a NULL
+ * pointer if there are none, or if they do not apply to this outcome. */
+static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
+{
+    return jobq__outcome_takes_revision(outcome) ? job->revision : (jobq_slice){0};
+}
 
 /* Builds the store write that carries out `disposition`, the retry policy's decision. `out` has no
  * error or history yet, and points to the job's id and queue. */

@@ -63,7 +63,7 @@ static bool is_message_for(const jobq_journal_entry *entry, jobq__owner owner)
 
 /* Stops before the first signal that follows a push. The push may create the signal's job, which
  * exists only after this round has committed. */
-size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count)
+size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_t count)
 {
     bool has_push = false;
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes and signals that an application makes inside its own database transaction.
+ * Pushes and signals that an application makes inside its own database transaction. A signal is a
+ * named value, such as an approval, that is sent to a job which can wait for it.
  *
- * Looking for a duplicate job, or delivering a signal (a named value for which a job can wait),
- * would lock rows until the application commits. Its transaction therefore only inserts a message
- * into the journal (the event log) of the job's queue. After the commit, the coordinator applies
- * the message in its next iteration, or "round" (round.h).
+ * Looking for a duplicate job, or delivering a signal, would lock rows until the application
+ * commits. The operation is therefore deferred:
  *
- * In the journal entry, `id` is the job's id, and `mark` is the store's time at the insert. Other
- * messages have no id.
+ * 1. The application's transaction only inserts a message into the queue's journal, its event log.
+ * 2. Once that is committed, the coordinator (background work that the workers share) reads the
+ *    message and performs the operation. One iteration of the coordinator is a "round" (round.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
@@ -17,18 +17,25 @@
 
 #include "orchestration/coordinator/txn/round.h"
 
-/* These replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. */
+/* ---- in the application ---------------------------------------------------------------------- */
+
+/* Both functions replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. The
+ * message's journal entry must have the job's id in `id`, and the store's time in `mark`, from
+ * which the delay of a push counts. */
 int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
-/* `token` is an idempotency key: a job receives only one signal with it. Pass 0 for a random
- * one. */
+/* Encodes the signal `name` for the job `id`. `token` is an idempotency key: of several signals
+ * with the same token, the job receives only one. Pass 0 to have a random token generated. */
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
                                  jobq_step_value value, int64_t token);
 
-/* Returns how many of the journal entries one round may take. A signal must wait for the commit of
- * the pushes before it, because one of them may create its job. */
-size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count);
-/* Adds the round's deferred pushes to its commit, and delivers its signals. Returns the number of
- * signals. */
+/* ---- in the coordinator ---------------------------------------------------------------------- */
+
+/* Returns how many of the entries one round may process: those before the first signal that follows
+ * a push. For [push A, push B, signal to A] that is 2. Job A exists only once this round has ended,
+ * so the signal must wait for the next round. */
+size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_t count);
+/* Performs the operations in the round's journal entries. Signals are delivered at once, and pushes
+ * are stored with the round's other writes at its end. Returns the number of signals. */
 size_t jobq__deferred_run(const jobq__round *round);
 
 #endif

@@ -115,7 +115,7 @@ static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
         return;
 
     /* Stop before a signal to a job that an earlier input may only be about to push. */
-    count = jobq__deferred_limit_entries(entries, inputs->count);
+    count = jobq__deferred_count_processable(entries, inputs->count);
     if (count < inputs->count)
         inputs->has_backlog = true;
     /* Stop before there are too many events for flows. One entry can contain many. */

@@ -11,13 +11,14 @@
  * - jobq__discard_for_retry: an operator retries the job from a given step, or from the beginning.
  *
  * Both only compute a list of writes to the job's attachments, the key-value pairs that are stored
- * with it. Their input, a jobq__undos, has all attachments (`items`) and counts of the `pending`
- * and `done` undos. A step can have an attachment of each of these key types (JOBQ__KEY_*):
+ * with it. A step can have an attachment of each of these key types (JOBQ__KEY_*):
  *
  *     STEP        its record
  *     UNDO        the record of its undo
  *     GENERATION  a number that is hashed into its idempotency key
  *     DISCARDED   a copy of a discarded record; see discard_step
+ *
+ * A "fence" is the serial number of a run of the job.
  *
  * Rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
@@ -25,7 +26,11 @@
 
 #include "util/error.h"
 
+/* ---- reading and writing attachments --------------------------------------------------------- */
+
 typedef struct {
+    /* The input. It counts the job's `pending` and `done` undos. Its `items` are all of the job's
+     * attachments, and so include the steps. */
     const jobq__undos *undos;
     jobq__arena *arena;
     jobq__attachment_writes *out;
@@ -71,8 +76,8 @@ static void add_record_write(write_list *list, char key_type, const jobq__stored
 
 /* Gives an undone step a new idempotency key: its generation becomes the number of the run that
  * undid it. Also deletes the record of the undo, so that the step can be undone again. */
-static void reset_undone_step(write_list *list, const jobq__stored_step *step,
-                              const jobq__step_record *undo)
+static void renew_key_and_delete_undo(write_list *list, const jobq__stored_step *step,
+                                      const jobq__step_record *undo)
 {
     jobq__buf generation = {0};
     jobq__step_key key;
@@ -107,9 +112,9 @@ static bool has_child_jobs(const jobq__stored_step *step)
     return step->record.flow_id != NULL;
 }
 
-/* Makes a failed step run again although its record is kept. A retry repeats the steps whose
- * `failed_in_fence` has the number (fence) of an earlier run. If the handler caught the failure,
- * that field was cleared so that later runs would replay the failure. This sets it again. */
+/* Makes a failed step run again although its record is kept. Suppose that "ship" failed in run 3.
+ * Its failed_in_fence is then 3, which makes a retry repeat it. If the handler caught the failure
+ * and went on, the field was cleared, so that later runs replay the failure. This sets it again. */
 static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
 {
     record->failed_in_fence = fence;
@@ -117,12 +122,14 @@ static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
 
 /* ---- after the job was undone ---------------------------------------------------------------- */
 
-static void restart_step(write_list *list, jobq__stored_step step)
+/* Deletes the record of a step of an undone job, except in two cases in which its work remains. */
+static void discard_unless_in_effect(write_list *list, jobq__stored_step step)
 {
     const jobq__undos *undos = list->undos;
     jobq__step_record undo;
 
-    /* A handler can "commit", which makes its earlier steps final. They were not undone. */
+    /* A handler can "commit", which makes its earlier steps final, so they were not undone.
+     * Positions number the steps in the order in which they first started. */
     if (step.record.position <= undos->commit_position)
         return;
 
@@ -138,14 +145,14 @@ static void restart_step(write_list *list, jobq__stored_step step)
     add_deletion(list, step.key);
 }
 
-static void restart_steps(write_list *list)
+static void discard_steps_not_in_effect(write_list *list)
 {
     for (size_t i = 0; i < list->undos->item_count; i++) {
         const jobq_kv item = list->undos->items[i];
         jobq__stored_step step;
 
         if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
-            restart_step(list, step);
+            discard_unless_in_effect(list, step);
         else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED)
             add_deletion(list, item.key); /* an unreadable record, or an obsolete copy */
     }
@@ -161,40 +168,41 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
         return jobq__error_nomem();
     /* If no undo has run, all steps still have their effects, and are kept. */
     if (undos->done > 0)
-        restart_steps(&list);
+        discard_steps_not_in_effect(&list);
     for (size_t i = 0; i < undos->item_count; i++)
         if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
             undo.record.state == JOBQ_STEP_DONE)
-            reset_undone_step(&list, &undo, &undo.record);
+            renew_key_and_delete_undo(&list, &undo, &undo.record);
     /* This attachment holds the decision to undo the job, which no longer applies. */
     add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return list.is_out_of_memory ? jobq__error_nomem() : 0;
 }
 
-/* ---- retries --------------------------------------------------------------------------------- */
+/* ---- retries from a step or from the beginning ----------------------------------------------- */
 
-/* Whether a retry from the step `from` must also repeat `step`. */
+/* Whether a retry from the step `from` must also repeat `step`. It repeats the steps that started
+ * after `from` had ended, because they may depend on its result. */
 static bool must_repeat(const jobq__step_record *step, const jobq__step_record *from)
 {
     if (step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE)
         return false; /* it has received a signal, which nobody would send again */
     if (step->started_at_ms < from->ended_at_ms)
         return false; /* it ran before `from`, or concurrently with it */
-    if (step->started_at_ms == from->started_at_ms)
+    if (step->started_at_ms == from->started_at_ms) /* both started in the same millisecond */
         return step->position > from->position;
     return step->started_at_ms > from->started_at_ms;
 }
 
 /* Whether the step was undone because the handler caught its failure and continued. */
-static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *step,
-                             jobq__step_record *undo_out)
+static bool was_caught_and_undone(const jobq__undos *undos, const jobq__stored_step *step,
+                                  jobq__step_record *undo_out)
 {
     return read_related_record(undos, JOBQ__KEY_UNDO, step, undo_out) &&
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
-/* Whether an earlier retry has kept a copy that must not be overwritten. For example, the step
- * succeeded at first, and failed when that retry repeated it. */
+/* Whether an earlier retry has kept a copy of the record (see discard_step) that must not be
+ * overwritten. For example, the step succeeded at first, and failed when that retry repeated it. */
 static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *step)
 {
     jobq__step_record copy;
@@ -203,7 +211,8 @@ static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *s
            jobq__step_got_further(&copy, &step->record);
 }
 
-/* Deletes the record of a step, unless it is a commit. Returns 0 or JOBQ_EINVAL.
+/* Deletes the record of a step, unless it records the handler's commit, which is final. Returns 0
+ * or JOBQ_EINVAL.
  *
  * While undos are pending, a copy of the record is kept. Suppose that "reserve" and then "charge"
  * have succeeded, and that "reserve" fails when it is repeated. The charge must now be refunded,
@@ -219,8 +228,8 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
-    if (was_undone_alone(list->undos, step, &undo))
-        reset_undone_step(list, step, &undo);
+    if (was_caught_and_undone(list->undos, step, &undo))
+        renew_key_and_delete_undo(list, step, &undo);
     if (list->undos->pending > 0 && !has_better_copy(list->undos, step))
         add_record_write(list, JOBQ__KEY_DISCARDED, step);
     add_deletion(list, step->key);
@@ -230,12 +239,12 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
 /* Makes the step at which the retry starts run again. A sleep, or a step that has succeeded or was
  * undone, starts afresh. Any other step keeps its record, so that it continues with its saved
  * progress or its existing child jobs. */
-static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
+static int prepare_starting_step(write_list *list, jobq__stored_step step, int64_t fence)
 {
     jobq__step_record undo;
 
     if (step.record.state == JOBQ_STEP_DONE || step.record.kind == JOBQ_STEP_KIND_SLEEP ||
-        was_undone_alone(list->undos, &step, &undo))
+        was_caught_and_undone(list->undos, &step, &undo))
         return discard_step(list, &step);
     if (jobq__step_has_failed(&step.record))
         mark_failure_for_retry(&step.record, fence);
@@ -276,8 +285,8 @@ static int retry_from_step(write_list *list, const jobq__stored_step *from, int6
     jobq__stored_step step;
     int rc = 0;
 
-    /* Every retry repeats such a step. The handler never got past it, so any steps that started
-     * later ran concurrently and do not depend on it. */
+    /* Nothing needs to change, because even a plain retry repeats such a step. The handler never
+     * got past it, so any steps that started later ran concurrently and do not depend on it. */
     if (has_uncaught_failure)
         return 0;
 
@@ -286,9 +295,10 @@ static int retry_from_step(write_list *list, const jobq__stored_step *from, int6
             must_repeat(&step.record, &from->record))
             rc = discard_step(list, &step);
     /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
-    return rc ? rc : repeat_step(list, *from, fence);
+    return rc ? rc : prepare_starting_step(list, *from, fence);
 }
 
+/* `from` is NULL for a retry from the beginning. `fence` is that of the job's last run. */
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {

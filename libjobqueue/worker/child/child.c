@@ -161,7 +161,7 @@ static bool recycle_if_grown(const jobq_worker *worker)
 static void recycle_pool_if_configured(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope != JOBQ__RECYCLE_CHILD)
-        jobq__control_block_reach_limit(worker->shared.control_block);
+        jobq__control_block_begin_recycle(worker->shared.control_block);
 }
 
 static void recycle_if_at_job_limit(const jobq_worker *worker)

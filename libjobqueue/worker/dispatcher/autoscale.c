@@ -20,7 +20,7 @@ enum { CHECK_INTERVAL_MS = 1000 };
 
 static int64_t pool_size(const jobq__scheduler *scheduler)
 {
-    return atomic_load(&scheduler->control_block->processes);
+    return atomic_load(&scheduler->control_block->pool_size);
 }
 
 static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
@@ -34,7 +34,7 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
                  size == 1 ? "process" : "processes", reason);
     jobq__logger_info(scheduler->logger, "%s", message);
     jobq__event_queue_add(scheduler, "worker.scaled", jobq__slice(NULL, 0), data, 2);
-    atomic_store(&scheduler->control_block->processes, (uint32_t)size);
+    atomic_store(&scheduler->control_block->pool_size, (uint32_t)size);
     jobq__wake_master(&scheduler->worker->shared);
     /* Renew the worker's lease now, because that also reports the new size to the store. */
     scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;

@@ -517,7 +517,7 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
     jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    inflight->marked_running = true; /* assume that the job is running */
+    inflight->is_in_running_list = true; /* assume that the job is running */
     if (jobq__slot_has_delivery(child->slot, delivery->number))
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
@@ -547,7 +547,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     /* A postponed job had finished, but a lock in the store kept its outcome from being written.
      * The outcome has survived, while the error and the result are lost. */
     if (state == JOBQ__DELIVERY_POSTPONED) {
-        inflight->marked_running = true;
+        inflight->is_in_running_list = true;
         inflight->delay_ms = inflight->delivery->postponed.delay_ms;
         inflight->ran_us = inflight->delivery->postponed.ran_us;
         inflight->has_done_statement = inflight->delivery->postponed.has_done_statement;

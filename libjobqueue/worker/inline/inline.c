@@ -51,7 +51,7 @@ static bool prepare_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     /* If the store has failed since the fetch, the reservation may be lost. A job on its last try
      * is then requeued, because it could otherwise run twice. */
-    if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
+    if (jobq__write_ahead_must_refetch(scheduler, inflight)) {
         jobq__jobs_requeue_prefetched(scheduler);
         return false;
     }

@@ -51,10 +51,10 @@ void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int 
 
 /* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
  * ended. */
-void jobq__control_block_reach_limit(jobq__control_block *control_block)
+void jobq__control_block_begin_recycle(jobq__control_block *control_block)
 {
-    atomic_store(&control_block->limit_reached, 1);
-    atomic_fetch_or(&control_block->paused, JOBQ__PAUSED_AT_LIMIT);
+    atomic_store(&control_block->should_recycle, 1);
+    atomic_fetch_or(&control_block->paused, JOBQ__PAUSED_FOR_RECYCLE);
 }
 
 void jobq__control_block_set_interrupted(jobq__control_block *control_block)

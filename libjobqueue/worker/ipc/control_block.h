@@ -15,6 +15,9 @@
 #include "core/queue.h"
 #include "worker/ipc/ring.h"
 
+/* ---- stopping and pausing -------------------------------------------------------------------- */
+
+/* The levels of a shutdown. */
 enum {
     JOBQ__SHUTDOWN_NONE,
     JOBQ__SHUTDOWN_DRAIN /* running jobs finish */,
@@ -23,8 +26,8 @@ enum {
 
 /* The causes of a pause of the whole worker. */
 enum {
-    JOBQ__PAUSED_BY_SIGNAL = 1, /* from SIGUSR2 until SIGCONT */
-    JOBQ__PAUSED_AT_LIMIT = 2   /* the pool is about to be recycled */
+    JOBQ__PAUSED_BY_SIGNAL = 1,  /* from SIGUSR2 until SIGCONT */
+    JOBQ__PAUSED_FOR_RECYCLE = 2 /* the pool is about to be recycled */
 };
 
 /* Why a worker stops, with the message for its log. The first reason that is set is kept. */
@@ -51,9 +54,12 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
-/* A "restart mark" is a snapshot of the two counters in the store that restart requests increment.
- * For example, a worker that started at generation 7 restarts when it reads 8. Both values are
- * JOBQ__RESTART_MARK_UNKNOWN until they have been read. */
+/* ---- restart requests ------------------------------------------------------------------------ */
+
+/* An operator restarts workers by incrementing counters in the store, which the workers poll. A
+ * "restart mark" is a snapshot of those counters. For example, a worker that started at generation
+ * 7 restarts when it reads 8. Both values are JOBQ__RESTART_MARK_UNKNOWN until they have been read.
+ * This type is a jobq_restart_mark in shared memory. */
 typedef struct {
     jobq__atomic_i64 generation;      /* counts the requests to restart all workers */
     jobq__atomic_i64 control_version; /* also counts restarts of selected workers, and pauses */
@@ -72,45 +78,56 @@ static inline jobq_restart_mark jobq__shared_mark_get(const jobq__shared_mark *s
                                atomic_load(&shared->control_version)};
 }
 
+/* ---- the control block ----------------------------------------------------------------------- */
+
 typedef struct {
-    /* Written by any process: */
+    /* Stopping and pausing, written by any process. */
+
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_*; it only increases */
     /* 1 if a signal, an operator or stop() asked for the stop. It stays 0 if the worker stops by
      * itself, for example at max_jobs. */
     jobq__atomic_u32 stop_requested;
-    /* If both are set, an interrupted job gives the worker the exit code of Ctrl-C. */
+    /* A second stop signal interrupts the running jobs. If one of the signals was SIGINT, the
+     * worker then exits with the code of Ctrl-C. */
     jobq__atomic_u32 got_sigint, got_second_signal;
-    jobq__atomic_u32 stop_signal;   /* the latest signal that asked for the stop, or 0 */
-    jobq__atomic_u32 stop_reason;   /* JOBQ__STOP_* */
-    jobq__atomic_i64 stop_number;   /* replaces %lld in the reason's message */
-    jobq__atomic_u32 paused;        /* JOBQ__PAUSED_* flags */
-    jobq__atomic_u32 limit_reached; /* 1 = recycle the pool as soon as it has no jobs */
+    jobq__atomic_u32 stop_signal;    /* the latest signal that asked for the stop, or 0 */
+    jobq__atomic_u32 stop_reason;    /* JOBQ__STOP_* */
+    jobq__atomic_i64 stop_number;    /* replaces %lld in the reason's message */
+    jobq__atomic_u32 paused;         /* JOBQ__PAUSED_* flags */
+    jobq__atomic_u32 should_recycle; /* 1 = recycle the pool as soon as it has no jobs */
 
-    /* Written by the dispatcher: */
+    /* The worker's life cycle, written by the dispatcher. */
+
     jobq__shared_mark restart_mark; /* from the worker's start; later requests restart it */
     /* The latest counters read. At a restart, this becomes the restart_mark of the new worker, so
      * that the same request does not restart that one too. */
     jobq__shared_mark seen_mark;
-    jobq__atomic_u32 ready;           /* serving: connected, not draining, not paused */
-    jobq__atomic_u32 registered;      /* the worker has registered in the store */
-    char stop_detail[384];            /* suffix for the stop message, written before stop_reason */
+    jobq__atomic_u32 ready;      /* serving: connected, not draining, not paused */
+    jobq__atomic_u32 registered; /* the worker has registered in the store */
+    /* Describes the paused queues, for the message of JOBQ__STOP_EMPTY. It is written before
+     * stop_reason. */
+    char stop_detail[384];
     jobq__atomic_u32 dispatcher_done; /* all outcomes are stored or given up; children may exit */
     _Atomic int32_t exit_code;        /* the first non-zero code is kept */
-    /* The dispatcher counts as hung after this monotonic time. It is extended before blocking
-     * calls. */
+    /* The master kills the dispatcher as hung after this monotonic time. The dispatcher extends it
+     * before blocking calls. */
     jobq__atomic_i64 watchdog_deadline_ms;
     /* Other processes need to wake the dispatcher only while this is set. */
     jobq__atomic_u32 dispatcher_sleeping;
-    jobq__atomic_u32 assigned; /* the number of jobs currently handed to children */
-    /* The number of children that the master maintains. Only autoscaling changes it. */
-    jobq__atomic_u32 processes;
-    /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
-    jobq__atomic_u32 spare;
-    jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
-    jobq__atomic_i64 counters[JOBQ__COUNTERS];
-    jobq__atomic_i64 jobs_run; /* how many handlers have run, for max_jobs */
 
-    /* Written by the children: */
+    /* Jobs and children, written by the dispatcher. */
+
+    jobq__atomic_u32 assigned_jobs; /* the number of jobs currently handed to children */
+    /* The number of children that the master maintains. Only autoscaling changes it. */
+    jobq__atomic_u32 pool_size;
+    /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
+    jobq__atomic_u32 spare_children;
+    jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
+    jobq__atomic_i64 counters[JOBQ__COUNTERS]; /* statistics, indexed by JOBQ__COUNT_* */
+    jobq__atomic_i64 jobs_run;                 /* how many handlers have run, for max_jobs */
+
+    /* Written by the children. */
+
     jobq__atomic_u32 child_started; /* at least one child has completed its startup */
 
     /* Written by any process while the application cannot start jobs, for example because its
@@ -122,17 +139,22 @@ typedef struct {
         char cause[512];
     } app_outage;
 
-    /* Written by the master: */
-    /* A new worker is taking over. It now owns the file for readiness probes (ready_file). */
-    jobq__atomic_u32 replaced;
+    /* Written by the master. */
+
+    /* Set in a restart, when a new worker takes over while this one finishes its jobs. This one
+     * must then leave the file for readiness probes (ready_file) alone. */
+    jobq__atomic_u32 is_being_replaced;
     jobq__atomic_u32 dispatcher_starts; /* above 1 if the dispatcher had to be restarted */
-    jobq__atomic_i64 master_round_ms;   /* when its loop last ran, on the monotonic clock */
+    /* When the master's loop last ran, on the monotonic clock. It reveals a hung master. */
+    jobq__atomic_i64 master_alive_ms;
     /* Set while the master sleeps for longer than its usual tick. A child that needs its attention,
-     * for example because the child is exiting, clears this and wakes the master. */
+     * for example to enforce a job's timeout, clears this and wakes the master. */
     jobq__atomic_u32 master_sleeping;
     char worker_id[JOBQ__WORKER_ID_SIZE];
     uint32_t slot_count; /* the number of per-child areas in shared memory (shm.h) */
 } jobq__control_block;
+
+/* ---- functions for stopping ------------------------------------------------------------------ */
 
 /* Requests a shutdown at a JOBQ__SHUTDOWN_* level. `number` is shown in the message of the
  * JOBQ__STOP_* reason. Returns true if this call raised the level. */
@@ -143,7 +165,7 @@ void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int 
                                         bool is_first);
 /* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
  * ended. */
-void jobq__control_block_reach_limit(jobq__control_block *control_block);
+void jobq__control_block_begin_recycle(jobq__control_block *control_block);
 /* Sets the exit code of a worker that has interrupted a job. */
 void jobq__control_block_set_interrupted(jobq__control_block *control_block);
 /* Does nothing if an exit code has been set already. */

@@ -132,7 +132,7 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
         return JOBQ_ENOMEM;
 
     shared->slots = (char *)shared->control_block + control_block_size();
-    atomic_store(&shared->control_block->processes, processes);
+    atomic_store(&shared->control_block->pool_size, processes);
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
     atomic_store(&shared->control_block->restart_mark.generation, JOBQ__RESTART_MARK_UNKNOWN);

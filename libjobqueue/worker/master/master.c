@@ -195,10 +195,10 @@ static bool is_leaving(const jobq__child_process *child, const jobq__slot *slot)
     return child->killed || atomic_load(&slot->retiring) || atomic_load(&slot->recycle_due);
 }
 
-/* `spare` is 1 while all children are busy and another is needed to run event listeners. */
+/* spare_children is 1 while all children are busy and another is needed to run event listeners. */
 static int64_t wanted_pool_size(const jobq__control_block *control_block)
 {
-    return atomic_load(&control_block->processes) + atomic_load(&control_block->spare);
+    return atomic_load(&control_block->pool_size) + atomic_load(&control_block->spare_children);
 }
 
 /* Returns how many children to fork now, which is zero or negative if there are enough. Leaving
@@ -253,7 +253,7 @@ static int fork_missing_children(jobq__master *master)
 static bool is_busy(const jobq__master *master)
 {
     if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE ||
-        atomic_load(&master->control_block->assigned))
+        atomic_load(&master->control_block->assigned_jobs))
         return true;
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid && jobq__slot_running(jobq__master_slot(master, i)))
@@ -290,7 +290,7 @@ static void begin_iteration(jobq__master *master)
     if (master->now_ms && now_ms - master->now_ms > SUSPENDED_MS)
         master->watchdog_resumes_ms = now_ms + RESUME_GRACE_MS;
     master->now_ms = now_ms;
-    atomic_store(&master->control_block->master_round_ms, now_ms);
+    atomic_store(&master->control_block->master_alive_ms, now_ms);
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
@@ -391,7 +391,7 @@ static int create_slots(jobq__master *master)
     master->shared = &worker->shared;
     master->control_block = worker->shared.control_block;
     memcpy(master->control_block->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&master->control_block->processes, (uint32_t)worker->run_conf->s.processes);
+    atomic_store(&master->control_block->pool_size, (uint32_t)worker->run_conf->s.processes);
     master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
     return master->children ? 0 : jobq__error_nomem();
 }

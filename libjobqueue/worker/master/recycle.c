@@ -7,7 +7,7 @@
  * started again with the current code. A child that is forked from the master would keep the old
  * code. So when a child reaches such a limit, the whole pool exits:
  *
- * 1. The pool pauses (JOBQ__PAUSED_AT_LIMIT), and starts no more jobs.
+ * 1. The pool pauses (JOBQ__PAUSED_FOR_RECYCLE), and starts no more jobs.
  * 2. When its running jobs have ended, the dispatcher process stops the pool.
  * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
  *    that job. The pool then stops the next time that it has no jobs.
@@ -80,14 +80,14 @@ static void stop_preloading_if_outdated(jobq__master *master)
         settings->preload && master->recycle.may_stop_preloading && master->any_child_started;
 
     if (can_stop &&
-        (atomic_load(&master->control_block->limit_reached) || has_changed_source(master)))
+        (atomic_load(&master->control_block->should_recycle) || has_changed_source(master)))
         settings->preload = false;
 }
 
 /* Prepares for forking a child. Returns false if the pool is about to exit and needs no child. */
 bool jobq__master_recycle_before_fork(jobq__master *master)
 {
-    if (atomic_load(&master->control_block->paused) & JOBQ__PAUSED_AT_LIMIT)
+    if (atomic_load(&master->control_block->paused) & JOBQ__PAUSED_FOR_RECYCLE)
         return false;
     if (restart_if_new_release(master))
         return false;
@@ -97,7 +97,7 @@ bool jobq__master_recycle_before_fork(jobq__master *master)
 
 /* A deployment can break the loaded code, for example by deleting files that it needs. The
  * application then cannot start jobs (app_outage), and is unlikely to recover. During an outage,
- * this therefore checks for changed code once a second. Setting limit_reached makes the pool exit
+ * this therefore checks for changed code once a second. Setting should_recycle makes the pool exit
  * as soon as it has no jobs. */
 static void recycle_if_failing_code_changed(jobq__master *master)
 {
@@ -107,7 +107,7 @@ static void recycle_if_failing_code_changed(jobq__master *master)
     master->recycle.poll_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
     if (restart_if_new_release(master) || !has_changed_source(master))
         return;
-    if (!atomic_exchange(&master->control_block->limit_reached, 1))
+    if (!atomic_exchange(&master->control_block->should_recycle, 1))
         jobq__master_wake_dispatcher(master);
 }
 
@@ -124,7 +124,7 @@ static void recycle_if_too_old(jobq__master *master)
     if (master->recycle.limit_at_ms == 0) { /* start the timer */
         master->recycle.limit_at_ms = master->now_ms + max_ms;
     } else if (master->now_ms >= master->recycle.limit_at_ms) {
-        jobq__control_block_reach_limit(master->control_block);
+        jobq__control_block_begin_recycle(master->control_block);
         jobq__master_wake_dispatcher(master);
         master->recycle.limit_at_ms = master->now_ms + max_ms;
     }
@@ -149,7 +149,7 @@ static void resume_if_job_runs_long(jobq__master *master)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (runs_long_job(master, i))
-            jobq__master_set_paused(master, JOBQ__PAUSED_AT_LIMIT, /* paused */ false);
+            jobq__master_set_paused(master, JOBQ__PAUSED_FOR_RECYCLE, /* paused */ false);
 }
 
 void jobq__master_recycle_tick(jobq__master *master)
@@ -160,6 +160,6 @@ void jobq__master_recycle_tick(jobq__master *master)
         return;
     recycle_if_failing_code_changed(master);
     recycle_if_too_old(master);
-    if (atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT)
+    if (atomic_load(&control_block->paused) & JOBQ__PAUSED_FOR_RECYCLE)
         resume_if_job_runs_long(master);
 }

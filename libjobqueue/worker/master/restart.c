@@ -13,14 +13,14 @@
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
 
-/* Whether this pool is stopping to make way for a new one. The flag `replaced` is not set yet if
+/* Whether this pool is stopping to make way for a new one. is_being_replaced is not set yet if
  * another process of the pool has only just read the restart request from the store. A request to
  * stop for good (stop_requested) prevents the handover. */
 bool jobq__master_is_replaced(const jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
 
-    if (atomic_load(&control_block->replaced))
+    if (atomic_load(&control_block->is_being_replaced))
         return true;
     return master->supervised && atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART &&
            !atomic_load(&control_block->stop_requested);
@@ -30,7 +30,7 @@ bool jobq__master_is_replaced(const jobq__master *master)
 void jobq__master_stop_for_restart(jobq__master *master)
 {
     if (atomic_load(&master->control_block->stop_requested) ||
-        atomic_exchange(&master->control_block->replaced, 1))
+        atomic_exchange(&master->control_block->is_being_replaced, 1))
         return;
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RESTART);
 

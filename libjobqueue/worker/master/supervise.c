@@ -112,7 +112,7 @@ static const char *describe_readiness(const jobq__control_block *control_block)
 
 static void log_status(const jobq__master *master)
 {
-    const uint32_t assigned = atomic_load(&master->control_block->assigned);
+    const uint32_t assigned = atomic_load(&master->control_block->assigned_jobs);
     const long long jobs_run = (long long)atomic_load(&master->control_block->jobs_run);
 
     if (atomic_load(&master->control_block->dispatcher_done))

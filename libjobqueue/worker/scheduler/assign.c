@@ -189,7 +189,7 @@ static void assign_prefetched(jobq__scheduler *scheduler)
             continue;
         /* If a store call has failed since the fetch, another worker may have the job by now. A job
          * that must not run twice is then fetched again, with the others to keep their order. */
-        if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
+        if (jobq__write_ahead_must_refetch(scheduler, inflight)) {
             jobq__jobs_requeue_prefetched(scheduler);
             return;
         }

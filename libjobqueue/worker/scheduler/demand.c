@@ -68,7 +68,7 @@ static bool is_available(const jobq__scheduler *scheduler, const jobq__child_sta
  * stays in the dispatcher for whichever child needs it first. */
 static size_t max_queued(const jobq__scheduler *scheduler)
 {
-    const int64_t shares = 2 * (int64_t)atomic_load(&scheduler->control_block->processes);
+    const int64_t shares = 2 * (int64_t)atomic_load(&scheduler->control_block->pool_size);
 
     return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
 }
@@ -121,9 +121,9 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
 
 static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->marked_running && inflight->is_long_running)
+    if (inflight->is_in_running_list && inflight->is_long_running)
         return;
-    inflight->marked_running = inflight->is_long_running = true;
+    inflight->is_in_running_list = inflight->is_long_running = true;
     scheduler->jobs->running_list_changed = true;
 }
 
@@ -231,13 +231,13 @@ static int standby_group(const jobq__child_state *child)
     return atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE : OTHER;
 }
 
-/* A replacement child starts before the child that it replaces has exited, so more than `processes`
+/* A replacement child starts before the child that it replaces has exited, so more than pool_size
  * children can be ready for jobs. This puts the surplus on standby, where they receive none.
  * Children stay active in this order: those that have jobs, those that are due for recycling, then
  * the others. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
-    size_t remaining = atomic_load(&scheduler->control_block->processes), accepting = 0;
+    size_t remaining = atomic_load(&scheduler->control_block->pool_size), accepting = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         accepting += scheduler->children[i].accepts_jobs;
@@ -287,7 +287,7 @@ static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_
     const int64_t spare_jobs = (int64_t)prefetched->count - wanted_by_children;
 
     /* If the next job will need a write-ahead, wait for that call instead of making one now. */
-    if (scheduler->write_ahead->pending == 0)
+    if (scheduler->write_ahead->waiting_jobs == 0)
         return prefetched->first && prefetched->first->delivery->write_ahead;
     /* A call is about to be made. Refilling in every such call would fetch jobs a few at a time, so
      * wait until half of the spare jobs are used up. */
@@ -347,7 +347,7 @@ void jobq__demand_refresh(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     scheduler->demand->prefetch_count = jobq__prefetch_count(
-        &scheduler->prefetch, scheduler->now_ms, atomic_load(&scheduler->control_block->processes));
+        &scheduler->prefetch, scheduler->now_ms, atomic_load(&scheduler->control_block->pool_size));
     for (size_t i = 0; i < scheduler->child_count; i++)
         refresh_child(scheduler, &scheduler->children[i]);
     set_standbys(scheduler);

@@ -376,17 +376,18 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
  * write failed or the job was ended meanwhile. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    const bool reports_start = jobq__write_ahead_missing(inflight) & JOBQ__WRITE_AHEAD_RATE;
+    const bool reports_start =
+        jobq__write_ahead_missing_key_or_rate(inflight) & JOBQ__WRITE_AHEAD_RATE;
     uint8_t missing;
 
-    while ((missing = jobq__write_ahead_missing(inflight)) != 0) {
+    while ((missing = jobq__write_ahead_missing_key_or_rate(inflight)) != 0) {
         inflight->writes_wanted = missing;
-        scheduler->write_ahead->pending = 1;
+        scheduler->write_ahead->waiting_jobs = 1;
         jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
         jobq__write_ahead_clear_requests(scheduler);
         if (inflight->phase != JOBQ__INFLIGHT_PREFETCHED)
             return false; /* the job was ended */
-        if (jobq__write_ahead_missing(inflight) == missing)
+        if (jobq__write_ahead_missing_key_or_rate(inflight) == missing)
             return false; /* the write failed */
     }
     /* A rate limit counts the start only when a worker processes the report. This worker does so

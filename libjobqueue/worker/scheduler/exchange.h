@@ -14,8 +14,8 @@
  * Returns 0 or an error code. */
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued);
 /* In a worker without children: makes the writes that must precede the job's start
- * (jobq__write_ahead_missing). Returns false if the job must not start now. In that case
- * `inflight` may no longer be valid. */
+ * (jobq__write_ahead_missing_key_or_rate). Returns false if the job must not start now. In that
+ * case `inflight` may no longer be valid. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

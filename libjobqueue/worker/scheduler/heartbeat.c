@@ -124,11 +124,11 @@ static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_sta
     }
 }
 
-/* The master updates master_round_ms in each iteration of its loop. */
+/* The master updates master_alive_ms in each iteration of its loop. */
 static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 {
     const int64_t age_ms =
-        scheduler->now_ms - atomic_load(&scheduler->control_block->master_round_ms);
+        scheduler->now_ms - atomic_load(&scheduler->control_block->master_alive_ms);
 
     return scheduler->children && age_ms > MIN_UNRESPONSIVE_MS &&
            age_ms > scheduler->settings->lease_ms / RENEWALS_PER_LEASE;
@@ -211,8 +211,8 @@ static void list_running_jobs(jobq__scheduler *scheduler, const jobq__inflight *
     size_t count = jobq__write_ahead_list_running(scheduler);
 
     if (current && count < scheduler->jobs->capacity)
-        scheduler->write_ahead->running[count++] = current->delivery->token;
-    renewal->running = scheduler->write_ahead->running;
+        scheduler->write_ahead->running_tokens[count++] = current->delivery->token;
+    renewal->running = scheduler->write_ahead->running_tokens;
     renewal->running_count = count;
 }
 
@@ -226,7 +226,7 @@ static void describe_worker(jobq__scheduler *scheduler, const jobq__inflight *cu
     renewal->handlers = slice_of(&scheduler->heartbeat->handlers);
     renewal->schedules = slice_of(&scheduler->heartbeat->schedules);
     renewal->label = jobq__slice_text(scheduler->settings->name);
-    renewal->processes = atomic_load(&scheduler->control_block->processes);
+    renewal->processes = atomic_load(&scheduler->control_block->pool_size);
 }
 
 /* Notes that the store's record of this worker is up to date. */

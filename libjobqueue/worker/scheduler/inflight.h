@@ -69,8 +69,8 @@ typedef struct jobq__inflight {
     uint8_t cancel;                /* JOBQ_CANCEL_* */
     bool omit_details;             /* the store rejected the error or result; settle without them */
     bool lost;                     /* its lease is lost */
-    bool is_long_running; /* it has run long enough to cause a heartbeat that describes it */
-    bool marked_running;  /* reported to the store as running (see write_ahead.h) */
+    bool is_long_running;    /* it has run long enough to cause a heartbeat that describes it */
+    bool is_in_running_list; /* reported to the store as running (see write_ahead.h) */
     bool start_logged;
     bool ran;                /* its handler ran: counts towards the worker's job limit */
     bool counted_in_child;   /* included in the child's `unsettled` */

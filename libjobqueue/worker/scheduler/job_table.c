@@ -316,7 +316,7 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
     leave_phase(scheduler, inflight);
     scheduler->jobs->postponed -= inflight->postponed;
     scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
-    if (inflight->marked_running)
+    if (inflight->is_in_running_list)
         scheduler->jobs->running_list_changed = true; /* the store still lists it as running */
     if (inflight->ran) {                              /* see jobq__jobs_count_run */
         scheduler->jobs->ran--;
@@ -365,12 +365,12 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->decided = true;
 }
 
-/* marked_running means that the job is in the list of running jobs that the worker reports to the
- * store. If it will not start after all, the next lease renewal must correct that list. */
+/* The job may be in the list of running jobs that the worker reports to the store. If it will not
+ * start after all, the next lease renewal must correct that list. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    scheduler->jobs->running_list_is_stale |= inflight->marked_running;
-    inflight->marked_running = false;
+    scheduler->jobs->running_list_is_stale |= inflight->is_in_running_list;
+    inflight->is_in_running_list = false;
 }
 
 /* Whether the handler has asked for a done statement, which is SQL that completes the job in the

@@ -240,9 +240,10 @@ static void update_spare_child_request(jobq__scheduler *scheduler)
     if (!scheduler->events->first)
         *since_ms = 0;
     needed = *since_ms && scheduler->now_ms - *since_ms >= SPARE_CHILD_AFTER_MS;
-    if (!scheduler->children || atomic_load(&scheduler->control_block->spare) == (uint32_t)needed)
+    if (!scheduler->children ||
+        atomic_load(&scheduler->control_block->spare_children) == (uint32_t)needed)
         return;
-    atomic_store(&scheduler->control_block->spare, needed);
+    atomic_store(&scheduler->control_block->spare_children, needed);
     jobq__wake_master(&scheduler->worker->shared);
 }
 

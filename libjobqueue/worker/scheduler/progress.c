@@ -235,7 +235,7 @@ static size_t add_progress(jobq__scheduler *scheduler, size_t n)
 
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
 {
-    if (scheduler->write_ahead->pending > 0)
+    if (scheduler->write_ahead->waiting_jobs > 0)
         n = add_start_writes(scheduler, n);
     if (scheduler->jobs->progress_dirty_count > 0 &&
         scheduler->now_ms - scheduler->progress->stored_ms >= PROGRESS_INTERVAL_MS)

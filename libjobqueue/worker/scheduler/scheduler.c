@@ -123,8 +123,8 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     int rc;
 
     scheduler->queues = jobq__zalloc((worker->queue_count + 1) * sizeof(*scheduler->queues));
-    scheduler->write_ahead->running = jobq__zalloc(max_jobs * sizeof(jobq_lease_token));
-    if (!scheduler->queues || !scheduler->write_ahead->running)
+    scheduler->write_ahead->running_tokens = jobq__zalloc(max_jobs * sizeof(jobq_lease_token));
+    if (!scheduler->queues || !scheduler->write_ahead->running_tokens)
         return jobq__error_nomem();
     for (size_t i = 0; i < worker->queue_count; i++)
         scheduler->queues[i] = jobq__slice_text(worker->queues[i]);
@@ -196,7 +196,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
         jobq__event_queue_drop(scheduler);
     jobq__batch_free(&scheduler->peers->records);
     jobq__free(scheduler->resolved->entries);
-    jobq__free(scheduler->write_ahead->running);
+    jobq__free(scheduler->write_ahead->running_tokens);
     jobq__batch_free(&scheduler->scratch);
     jobq__arena_free(&scheduler->arena);
     jobq__buf_free(&scheduler->backlogs->queues);
@@ -266,7 +266,7 @@ static void read_control_block(jobq__scheduler *scheduler)
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
     /* A child process has reached a limit at which it is replaced ("recycled"), and the option
      * recycle_scope says to replace the other processes with it. */
-    if (atomic_load(&scheduler->control_block->limit_reached))
+    if (atomic_load(&scheduler->control_block->should_recycle))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
                                            : JOBQ__STOP_RECYCLE;
@@ -317,7 +317,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__control_update_input(scheduler);
     jobq__coordination_update_input(scheduler);
     jobq__progress_update_input(scheduler);
-    input->jobs.pending_starts = (int64_t)scheduler->write_ahead->pending;
+    input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
     count_unsettled_jobs(scheduler);

@@ -107,7 +107,7 @@ static size_t sort_queues(jobq__scheduler *scheduler)
 static void normalize_usage(jobq__scheduler *scheduler, size_t count)
 {
     jobq__weights *state = scheduler->weights;
-    const int64_t max_running = (int64_t)atomic_load(&scheduler->control_block->processes) *
+    const int64_t max_running = (int64_t)atomic_load(&scheduler->control_block->pool_size) *
                                 scheduler->worker->shared.concurrency;
     const int64_t max_usage = (1 + max_running + scheduler->demand->prefetch_count) * usage_unit;
     const int64_t lowest = state->usage[state->order[0]];

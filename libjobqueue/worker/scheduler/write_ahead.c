@@ -6,7 +6,8 @@
  * crashed, and its other jobs are requeued without using a try. A job with tries=1 must therefore
  * be listed before it starts, or it could run twice.
  *
- * delivery->write_ahead says which writes a job needs (JOBQ__WRITE_AHEAD_*):
+ * A jobq__inflight is a job that this worker has fetched. Its delivery->write_ahead says which
+ * writes it needs (JOBQ__WRITE_AHEAD_*):
  * - START adds the job to the running list.
  * - KEY releases the unique key of a job that is unique only until it starts.
  * - RATE reports the start to the job's rate limit.
@@ -14,13 +15,15 @@
  * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs:
  * 1. When a child process has room for the job, assign.c calls jobq__write_ahead_request.
  * 2. jobq__write_ahead_attach adds START to the next exchange. progress.c adds KEY and RATE.
- * 3. After the exchange, jobq__write_ahead_complete sets the job's `marked_running`, which means
- *    that it is listed. KEY and RATE are confirmed in `writes_done`. The job can now start.
+ * 3. After the exchange, jobq__write_ahead_complete marks the job as listed. KEY and RATE are
+ *    confirmed in its `writes_done`. The job can now start.
  */
 #include "worker/scheduler/write_ahead.h"
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+
+/* ---- which writes a job needs ---------------------------------------------------------------- */
 
 /* `rescued` means that the job's previous worker died. The job may have been the cause, so it is
  * listed to make sure that another crash counts. */
@@ -44,19 +47,19 @@ static bool must_be_listed(const jobq__inflight *inflight)
 
 static bool is_start_missing(const jobq__inflight *inflight)
 {
-    return must_be_listed(inflight) && !inflight->marked_running;
+    return must_be_listed(inflight) && !inflight->is_in_running_list;
 }
 
 /* Whether a job that needs START must be fetched again, because a store call has failed since its
  * fetch. During the outage, the store may have given the job to another worker. */
-bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+bool jobq__write_ahead_must_refetch(const jobq__scheduler *scheduler,
+                                    const jobq__inflight *inflight)
 {
     return must_be_listed(inflight) &&
            inflight->delivery->delivered_mono_ms <= scheduler->outage->last_failure_ms;
 }
 
-/* Returns the KEY and RATE writes that the job still needs. */
-uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight)
+uint8_t jobq__write_ahead_missing_key_or_rate(const jobq__inflight *inflight)
 {
     return inflight->delivery->write_ahead & (JOBQ__WRITE_AHEAD_KEY | JOBQ__WRITE_AHEAD_RATE) &
            (uint8_t)~inflight->writes_done;
@@ -67,14 +70,16 @@ uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight)
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->has_room_in_child = true;
-    inflight->writes_wanted = jobq__write_ahead_missing(inflight);
+    inflight->writes_wanted = jobq__write_ahead_missing_key_or_rate(inflight);
     if (inflight->writes_wanted || is_start_missing(inflight)) {
-        scheduler->write_ahead->pending++;
+        scheduler->write_ahead->waiting_jobs++;
         return true;
     }
     return false;
 }
 
+/* A child that had room may no longer have any, so each pass of assign.c starts without
+ * requests. */
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
@@ -82,7 +87,7 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
         inflight->has_room_in_child = false;
         inflight->writes_wanted = 0;
     }
-    scheduler->write_ahead->pending = 0;
+    scheduler->write_ahead->waiting_jobs = 0;
 }
 
 /* ---- the running list ------------------------------------------------------------------------ */
@@ -100,7 +105,7 @@ static void add_job(running_list *list, const jobq__inflight *inflight)
 /* A listed job leaves the list if this worker has lost its reservation. */
 static bool stays_listed(const jobq__inflight *inflight)
 {
-    return inflight->marked_running && !inflight->lost;
+    return inflight->is_in_running_list && !inflight->lost;
 }
 
 /* A job that has run stays listed until its outcome is stored. If the worker died before that, the
@@ -126,10 +131,11 @@ static void add_unfinished_jobs(running_list *list, const jobq__scheduler *sched
         add_listed_jobs(list, &scheduler->children[i].assigned);
 }
 
-/* Builds the list for a heartbeat in write_ahead->running, and returns its length. */
+/* Builds the list in write_ahead->running_tokens, and returns its length. This is for the
+ * heartbeat, which also stores the list. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
 {
-    running_list list = {.tokens = scheduler->write_ahead->running};
+    running_list list = {.tokens = scheduler->write_ahead->running_tokens};
 
     add_unfinished_jobs(&list, scheduler);
     for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
@@ -138,6 +144,8 @@ size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
             add_job(&list, inflight);
     return list.count;
 }
+
+/* ---- storing the list in an exchange --------------------------------------------------------- */
 
 static bool is_start_requested(const jobq__inflight *inflight)
 {
@@ -148,10 +156,10 @@ static bool is_start_requested(const jobq__inflight *inflight)
  * that are listed already are sent again. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
-    running_list list = {.tokens = scheduler->write_ahead->running};
+    running_list list = {.tokens = scheduler->write_ahead->running_tokens};
     bool has_new_job = false;
 
-    if (scheduler->write_ahead->pending == 0)
+    if (scheduler->write_ahead->waiting_jobs == 0)
         return;
 
     add_unfinished_jobs(&list, scheduler);
@@ -172,6 +180,7 @@ void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchang
     exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
 }
 
+/* Marks the jobs that jobq__write_ahead_attach has added as listed, if the list was stored. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     if (exchange->running_count == 0)
@@ -186,5 +195,5 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
     }
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        inflight->marked_running |= is_start_requested(inflight);
+        inflight->is_in_running_list |= is_start_requested(inflight);
 }

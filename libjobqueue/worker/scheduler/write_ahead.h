@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes that must reach the store before a job starts.
+ * Holds a fetched job back until the store has recorded that it starts. Most jobs need none of
+ * these writes (JOBQ__WRITE_AHEAD_* in ipc/shm.h):
  *
- * The store keeps a list of each worker's running jobs. If the whole worker dies, that counts as a
- * crash for the listed jobs, and its other jobs are requeued without using a try. A job's last
- * allowed attempt (its final attempt) must therefore be in that list before it starts, or it could
- * run twice. It must not be listed earlier than necessary, or it could be marked dead without
- * having run.
+ * - START adds the job to the worker's "running list" in the store.
+ * - KEY releases the unique key of a job that is unique only until it starts.
+ * - RATE reports the start to the job's rate limit.
  *
- * The scheduler requests the write only when a child has room for the job (a free concurrency
- * slot). The next exchange (the store call that acknowledges and fetches jobs) stores it together
- * with the result of that slot's previous job. At most one job per slot can then be listed without
- * having run. If a job is unique only until it starts, its unique key is released in the same
- * exchange. The start of a rate-limited job is reported in the same way.
+ * If the whole worker dies, the jobs in its running list count as crashed, and its other jobs are
+ * requeued without using a try. A job with tries=1 must therefore be listed before it starts, or it
+ * could run twice. But if it were listed while it still waited behind other jobs, a crash would
+ * fail it although it never ran. So the writes are requested only once a child process has room for
+ * the job. They are sent with the next "exchange", the call that stores outcomes and fetches jobs.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
 #define JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
@@ -21,25 +20,39 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__write_ahead {
-    size_t pending;            /* jobs that have a free slot and await the next exchange */
-    jobq_lease_token *running; /* the running list, as sent to the store */
+    size_t waiting_jobs; /* how many jobs have requested writes from the next exchange */
+    jobq_lease_token *running_tokens; /* the running list, as sent to the store */
 } jobq__write_ahead;
 
-/* Returns the job's JOBQ__WRITE_AHEAD_* flags. `rescued`: its previous worker died. */
+/* ---- which writes a job needs ---------------------------------------------------------------- */
+
+/* Returns the JOBQ__WRITE_AHEAD_* flags for a job that has just been fetched. `rescued` means that
+ * its previous worker died. */
 uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued);
-/* Whether the job must be reserved again before it starts: the store has failed since the fetch, so
- * the reservation may have been lost and a final attempt could run twice. */
-bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
-/* Returns the JOBQ__WRITE_AHEAD_KEY and _RATE writes that the job still needs before it starts. */
-uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight);
-/* Call for a job that a child accepts. Returns true if it must wait for the next exchange. */
-bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Whether the job needs START, and a store call has failed since its fetch. During the outage, the
+ * store may have given the job to another worker, so starting it here could run it twice. */
+bool jobq__write_ahead_must_refetch(const jobq__scheduler *scheduler,
+                                    const jobq__inflight *inflight);
+/* Returns those of the job's KEY and RATE flags whose writes the store has not confirmed yet. */
+uint8_t jobq__write_ahead_missing_key_or_rate(const jobq__inflight *inflight);
+
+/* ---- making the writes, in the order of the calls -------------------------------------------- */
+
+/* Forgets earlier requests. Call this before deciding again which jobs go to which children. */
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler);
-/* Fills `running` for a lease renewal and returns the number of entries. */
-size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler);
-/* Adds the requested starts to an exchange, which must include all settlements that are due. */
+/* Requests the missing writes of a job for which a child has room. Returns true if there are any,
+ * so that the job must wait for the next exchange. */
+bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Adds the new running list to an exchange; progress.c adds KEY and RATE. The list omits the jobs
+ * that have ended, so the same exchange must store their outcomes. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange);
-/* Applies the result of that exchange, whether or not it succeeded. */
+/* Call after that exchange, even if it has failed. Lets the newly listed jobs start or, if the list
+ * was not stored, requeues all prefetched jobs. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange);
+
+/* ---- for the heartbeat, which also stores the running list ----------------------------------- */
+
+/* Fills running_tokens, and returns the number of entries. */
+size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler);
 
 #endif

@@ -654,7 +654,7 @@ static void test_retries_key_release_after_outage(void **state)
         skip_backoff(f);
     }
     assert_true(jobq__exchange_write_ahead(f->scheduler, inflight));
-    assert_int_equal(f->scheduler->write_ahead->pending, 0);
+    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 0);
     assert_true(jobq__exchange_write_ahead(f->scheduler, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_prefetched(f, 1);

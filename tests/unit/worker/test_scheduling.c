@@ -400,10 +400,10 @@ static void test_key_is_freed_only_for_a_free_slot(void **state)
     push(f, "plain", 1, 0, "k");
     fetch_jobs(f, 3);
     assign(f);
-    assert_int_equal(f->scheduler->write_ahead->pending, 0);
+    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 0);
     finish_job(f, start_job(f, 0));
     assign(f);
-    assert_int_equal(f->scheduler->write_ahead->pending, 1);
+    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 1);
     assert_int_equal(assigned_count(f, 0), 0);
     settle(f);
     assign(f);

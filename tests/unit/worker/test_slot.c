@@ -363,7 +363,7 @@ static void test_child_maps_only_its_own_slot(void **state)
         assert_int_equal(is_mapped(shared.body_buffers + i * shared.body_buffer_size), i == 2);
         assert_int_equal(is_mapped(shared.result_buffers + i * shared.result_buffer_size), i == 2);
     }
-    assert_int_equal(shared.control_block->processes, 2);
+    assert_int_equal(shared.control_block->pool_size, 2);
     jobq__shared_free(&shared);
     assert_ok(jobq__shared_new(&shared, /* processes */ 0, /* concurrency */ 1, /* max_body */ 0,
                                /* max_result */ 0)); /* no children: control block only */

@@ -175,7 +175,7 @@ static void test_empty_queue_earns_no_credit(void **state)
     (void)state;
     push(1000, 0, 0);
     start_worker("1,1,1");
-    atomic_store(&scheduler->control_block->processes, 100);
+    atomic_store(&scheduler->control_block->pool_size, 100);
     run_jobs(500, /* want */ 1);
     push(0, 100, 100);
     run_jobs(30, /* want */ 1);
@@ -187,7 +187,7 @@ static void test_paused_queue_is_skipped_and_earns_no_credit(void **state)
     (void)state;
     push(200, 200, 200);
     start_worker("3,4,1");
-    atomic_store(&scheduler->control_block->processes, 100);
+    atomic_store(&scheduler->control_block->pool_size, 100);
     assert_ok(jobq_queue_pause(queue, "b", 1, /* ttl_ms */ 0));
     assert_ok(jobq__control_read(scheduler));
     run_jobs(100, /* want */ 1);

@@ -8,7 +8,10 @@
 -- 3. in one transaction, releases the claim, writes the changed keys, and admits (makes ready) the
 --    blocked jobs that the limits now allow.
 --
--- common.sql explains the notation, and ../schema.sql the columns.
+-- Braces insert a constant or a fragment of SQL, mostly from common.sql. A section in square
+-- brackets is repeated for each key, range or group. ../schema.sql describes the columns.
+
+-- ---- the claim ----------------------------------------------------------------------------------
 
 -- name: claim_take
 -- Stores :claim, a number that identifies the caller's claim, if the previous one has expired or
@@ -22,7 +25,8 @@ ON DUPLICATE KEY UPDATE claim = IF(:force OR claimed_until <= {now}, :claim, cla
     claimed_until = IF(claim = :claim, {now} + :duration, claimed_until);
 
 -- name: claim_release
--- Also stores when the coordinator must next run. Matches no row if the claim was lost.
+-- Also stores when the coordinator must next run, and the JOBQ_QUEUE_* flags, which tell workers
+-- for example that blocked jobs could be admitted. Matches no row if the claim was lost.
 -- params: queue, claim, wake_at, flags
 UPDATE jobqueue_coordinator SET claim = 0, claimed_until = 0, wake_at = :wake_at, flags = :flags
 WHERE queue = :queue AND claim = :claim;
@@ -32,13 +36,18 @@ WHERE queue = :queue AND claim = :claim;
 -- params: queue
 SELECT {now}, {has_journal(:queue)};
 
+-- ---- keys and values ----------------------------------------------------------------------------
+
 -- The first column of keys_get is the index of a range, or one of these.
 -- constant: PART_STATUS = -2
 -- constant: PART_KEY = -1
 
 -- name: keys_get
--- Reads three things in one round trip: the queue's status, the keys in :names, and ranges of keys.
--- The ranges omit large values, because those may not fit into the caller's limit.
+-- Reads three things in one round trip. The column `part` says which of them a row belongs to:
+-- - PART_STATUS: one row whose last four columns have the time and the coordinator's state.
+-- - PART_KEY: the name and value of a key in :names.
+-- - 0, 1, ...: the name, value and size of a key in the range with that index. A large value is
+--   returned as NULL, because it may not fit into the number of bytes that the caller wants.
 -- params: queue, names, range_indexes, range_starts, range_ends, range_limits
 SELECT {PART_STATUS} AS part, NULL AS name, NULL AS value, NULL AS value_size,
     {now}, c.claim, c.wake_at, c.flags
@@ -61,7 +70,9 @@ INSERT INTO jobqueue_kv (queue, name, value) VALUES [(:queue, :name, :value),]
 ON DUPLICATE KEY UPDATE value = VALUES(value);
 
 -- name: key_lock
--- Locks the key whether or not it exists, at every isolation level.
+-- An application's transaction can write a key without the claim. A commit that depends on such a
+-- key therefore locks it, and then checks with key_has_value that it is unchanged. Unlike a SELECT,
+-- this INSERT locks the key whether or not it exists, at every isolation level.
 -- params: queue, name, value
 INSERT INTO jobqueue_kv (queue, name, value) VALUES (:queue, :name, :value)
 ON DUPLICATE KEY UPDATE value = value;
@@ -74,10 +85,17 @@ SELECT 1 FROM jobqueue_kv WHERE queue = :queue AND name = :name AND value = :val
 -- params: queue, names
 DELETE kv FROM jobqueue_kv kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names);
 
+-- ---- admitting blocked jobs ---------------------------------------------------------------------
+
+-- Limits apply to groups of jobs, such as those of one customer. The next three queries find, lock
+-- and admit the jobs whose turn it is. `seq` is a job's primary key.
+
 -- name: first_blocked_get
--- Returns the first blocked jobs of each group. This query locks nothing, because SKIP LOCKED could
--- not tell a locked job, which must keep its turn, from one whose push is not committed yet. The
--- empty first SELECT lets every repetition start with UNION ALL.
+-- Returns the group's :index and the job's seq for the first blocked jobs of each group. The empty
+-- first SELECT lets every repetition start with UNION ALL.
+--
+-- This query locks nothing. A locked job must keep its turn, whereas one whose push is not
+-- committed yet has no turn. A plain read sees only the former, but SKIP LOCKED would skip both.
 -- params: queue, index, group, limit
 SELECT 0, 0 FROM DUAL WHERE FALSE
 [ UNION ALL (
