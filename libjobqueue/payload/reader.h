@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reader state shared by MessagePack and JSON. A reader may be allocated on the stack, but must not
- * be moved, because it contains a pointer into itself.
+ * A pull parser for job payloads in MessagePack (reader.c) or JSON (json_reader.c).
  *
- * A reader turns an encoded payload into tokens. A token is a scalar, or the start of a list or map
- * with its length. A parameter named `at` is the input offset to report in an error.
+ * Each call yields one token: a scalar, or the start of a container (a list or map) with its
+ * length. No token marks a container's end. For example, {"ids": [7, 8]} yields:
+ *
+ *     map of 1, "ids", list of 2, 7, 8
+ *
+ * The reader does not recurse. It keeps a stack with one "frame" for each container that is open.
  */
 #ifndef JOBQ_PAYLOAD_READER_H
 #define JOBQ_PAYLOAD_READER_H
@@ -14,37 +17,51 @@
 #include "payload/keys.h"
 #include "util/buf.h"
 
-enum { JOBQ__FRAME_LIST, JOBQ__FRAME_MAP, JOBQ__FRAME_PAIRS /* JSON: {"$map": [[k, v], ...]} */ };
+/* The kinds of frame. PAIRS is a map that JSON spells as {"$map": [[key, value], ...]}, for example
+ * because it has integer keys. */
+enum { JOBQ__FRAME_LIST, JOBQ__FRAME_MAP, JOBQ__FRAME_PAIRS };
 
 /* One open container. */
 typedef struct {
-    uint64_t left; /* remaining values and keys; in a map, even means a key is next */
-    jobq__map_keys keys;
-    size_t decoded_keys; /* length of the reader's decoded_keys on entry */
-    uint8_t kind;
-    bool begun; /* JSON: a value has been read, so a separator comes first */
+    uint64_t left;       /* remaining values and keys; in a map, even means a key is next */
+    jobq__map_keys keys; /* this map's part of jobq_reader.keys */
+    /* Where this map's part of jobq_reader.decoded_keys starts. */
+    size_t decoded_keys;
+    uint8_t kind; /* JOBQ__FRAME_* */
+    bool begun;   /* JSON: a value has been read, so a separator comes first */
 } jobq__frame;
 
+/* A reader may be on the stack, but must not be moved, because it has a pointer into itself. */
 struct jobq_reader {
-    const char *p;
-    size_t n, at; /* the input's length, and the offset of the next byte */
-    int format, depth;
-    int outer_levels; /* 1 if the payload is wrapped in an object, to allow one more level */
-    bool begun;       /* the root value has been started */
-    int code;         /* first error, returned by all later calls */
+    const char *p;     /* the input */
+    size_t n, at;      /* the input's length, and the offset of the next byte */
+    int format, depth; /* JOBQ_FORMAT_*, and the number of frames in use */
+    /* Levels that do not count towards JOBQ_MAX_DEPTH. It is 1 if the input is an object that
+     * describes a whole job and contains its payload, and otherwise 0. */
+    int outer_levels;
+    bool begun; /* the root value has been started */
+
+    /* The first error, which all later calls return too. `code` is 0 until then. */
+    int code;
     jobq_problem problem;
     const char *message;
     size_t error_offset;
+
     uint64_t pending;       /* values still expected by all open containers */
     jobq__buf scratch;      /* JSON: the current string, if it had escapes */
     jobq__buf decoded_keys; /* JSON: unescaped keys of the open maps */
     jobq__buf counts;       /* JSON: uint32_t length of each container, in input order */
-    size_t bracket;         /* JSON: the next entry of counts */
-    jobq__keys keys;
+    size_t bracket;         /* JSON: the index in `counts` of the next container */
+
+    jobq__keys keys; /* the keys seen in the open maps, to detect duplicates */
     jobq__frame frames[JOBQ_MAX_DEPTH + 1];
 };
 
+/* ---- reading a payload ----------------------------------------------------------------------- */
+
+/* Prepares a reader that the caller has allocated. jobq_reader_open then gives it an input. */
 void jobq__reader_init(jobq_reader *r);
+/* Frees the reader's buffers. */
 void jobq__reader_fini(jobq_reader *r);
 /* Returns 1 with the next token, 0 at the end, or an error code. Unlike jobq_reader_next, it does
  * not clear the thread's last error. */
@@ -53,19 +70,6 @@ int jobq__reader_step(jobq_reader *r, jobq_token *token);
 /* Reads the rest of the value that begins with `first`, and writes the whole value to `w` unless
  * that is NULL. Returns 0 or an error code. */
 int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w);
-/* Puts the reader into the error state and returns the code. An earlier error is kept. */
-int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
-int jobq__reader_nomem(jobq_reader *r);
-/* Opens a container of `count` values or pairs. */
-int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);
-void jobq__reader_leave(jobq_reader *r);
-static inline bool jobq__frame_wants_key(const jobq__frame *f)
-{
-    return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
-}
-/* Checks that the key has a valid type and is not a duplicate, then marks the token as a key. A
- * string's text is at `offset` in the buffer that `base` selects (JOBQ__KEY_*). */
-int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
 
 /* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
 static inline size_t jobq__token_children(const jobq_token *t)
@@ -74,9 +78,37 @@ static inline size_t jobq__token_children(const jobq_token *t)
         return t->as.count;
     return t->kind == JOBQ_MAP ? 2 * t->as.count : 0;
 }
+
 /* Takes one MessagePack token off *input, and returns false if there is none. This is safe for any
  * input and faster than a reader, because it checks neither UTF-8 nor the structure. */
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token);
+
+/* ---- for the parsers of the two formats ------------------------------------------------------ */
+
+/* Puts the reader into the error state and returns the code. An earlier error is kept. Here and
+ * below, `at` is the input offset to report in the error message. */
+int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
+/* Fails the reader with JOBQ_ENOMEM, and returns that code. */
+int jobq__reader_nomem(jobq_reader *r);
+
+/* Pushes a frame for a list of `count` values or a map of `count` pairs. Returns 0, or an error
+ * code if it is nested too deeply or cannot fit into the rest of the input. */
+int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);
+/* Pops the innermost frame. */
+void jobq__reader_leave(jobq_reader *r);
+
+/* Whether the container's next token is a map key. */
+static inline bool jobq__frame_wants_key(const jobq__frame *f)
+{
+    return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
+}
+
+/* Accepts the token as a key of the innermost map. Returns 0, or an error code if it is a
+ * duplicate, or is neither a string nor an integer.
+ *
+ * A string key is remembered by its position instead of being copied. `offset` refers to the input
+ * if `base` is JOBQ__KEY_INPUT, and to r->decoded_keys if it is JOBQ__KEY_DECODED. */
+int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
 
 /* Implements jobq__reader_step for JSON. */
 int jobq__json_next(jobq_reader *r, jobq_token *token);

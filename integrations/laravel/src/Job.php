@@ -35,22 +35,27 @@ use JobQueue\UncommittedTransaction;
 use JobQueue\UndoFailed;
 
 /**
- * Laravel's job object for a job that a worker has reserved. It wraps the extension's job, native().
+ * Laravel's job object for a job that a worker has reserved, like RedisJob for the redis driver. It wraps the C
+ * extension's job ($native), which writes to the store: the database that holds the jobs.
  *
- * Laravel decides whether the job is deleted, released or failed, and this class "settles" the job: it stores the first
- * of these outcomes, and ignores later ones. Inside a transaction, the outcome waits for that to end.
+ * A plain job takes this path:
  *
- * The store is the database that holds the jobs. A failed or cancelled job that stays there is "dead". A delivery is
- * one reservation of the job by a worker, and the deadline is the time that the job's retryUntil() has returned.
+ * 1. fire() runs it, through fireGuarded().
+ * 2. Laravel or the job calls delete(), release() or fail(). If the job has a database transaction open, the call takes
+ *    effect only after that has ended.
+ * 3. settle() stores the first of these outcomes, and ignores later ones. A job that has failed permanently or was
+ *    cancelled can stay in the store as a "dead" job, which an operator can retry.
  *
- * A plain job takes this path: fire() runs it, Laravel calls delete(), release() or fail(), and each ends in settle().
+ * Much of the class serves jobs with steps (see HasSteps), such as "charge the card, sleep for a day, ship":
  *
- * Much of the class serves jobs with steps: named parts of handle() whose results are stored (see HasSteps).
+ * - The result of each step is stored, so that the next run of handle() skips the step.
+ * - A step that has to wait "suspends" the job. That ends this run, but uses no attempt. To Laravel the job looks
+ *   released, and it ignores release(), delete() and fail().
+ * - A step can have an "undo", such as a refund. If the job calls fail() or does not catch the failure of a step, it is
+ *   suspended, runs its undos in later runs, and fails only after the last one.
  *
- * - A step suspends the job when it has to wait. That ends one run of handle(), but uses no attempt. To Laravel the job
- *   looks released, and it ignores release(), delete() and fail().
- * - An undo is a function that reverses a step. A job gives up when it calls fail() or does not catch the failure of a
- *   step. It is then suspended, runs its pending undos, and fails only after the last one.
+ * The sections on steps come first. For a plain job, start at "Running". Overridden methods end in ...$arguments,
+ * because Laravel adds parameters in minor releases.
  */
 final class Job extends Base implements JobContract
 {
@@ -58,20 +63,22 @@ final class Job extends Base implements JobContract
     private const KEEP_DEADLINE_SECONDS = 2_592_000;
 
     /**
-     * The field of a failed job's payload that holds the id of its dead job, if another failed-job driver records the
-     * failure too.
+     * A failed job can have both a row in failed_jobs and a dead job. This field of the row's payload then holds the
+     * dead job's id, so that queue:retry finds it.
      */
     public const DEAD_ID_FIELD = 'jobqueueDeadId';
 
     /** The field beside it that holds the queue in which the job failed. The dead job may be moved later. */
     public const DEAD_QUEUE_FIELD = 'jobqueueDeadQueue';
 
-    /** @internal What handle() has returned, if this job is the child of a call(). */
+    // ---- State that the worker and other classes of this package set ------------------------------------------------
+
+    /** @internal What handle() has returned, if a parent job waits for that in HasSteps::call(). */
     public mixed $result = null;
 
     /**
      * @internal True while this object stands for the job's previous attempt. If that attempt was killed before Laravel
-     *     saw its timeout, PoolWorker runs Laravel's timeout handling at the start of the next one.
+     *     saw its timeout, jobqueue:work runs Laravel's timeout handling at the start of the next one.
      */
     public bool $previousAttempt = false;
 
@@ -87,8 +94,13 @@ final class Job extends Base implements JobContract
     /** @internal Called when Laravel has decided to run the job. */
     public ?\Closure $onFire = null;
 
-    /** @internal Set while the middleware of a job with stored steps has not called the job yet. */
+    /**
+     * @internal Set while a half-finished job with steps passes through its middleware, until handle() starts. It shows
+     *     that a release() or delete() comes from a middleware and not from the job.
+     */
     public ?ResumedJobPipeline $pipeline = null;
+
+    // ---- State of this run ------------------------------------------------------------------------------------------
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
@@ -121,7 +133,7 @@ final class Job extends Base implements JobContract
     private ?\Closure $deferredOutcome = null;
 
     /** The exception with which the job has failed permanently. */
-    private ?\Throwable $failure = null;
+    private ?\Throwable $finalError = null;
 
     private ?array $decodedPayload = null;
 
@@ -130,6 +142,8 @@ final class Job extends Base implements JobContract
 
     /** The timeout of the executing step in seconds, if it has its own. */
     private int|float|null $stepTimeout = null;
+
+    // ---- Construction and static helpers ----------------------------------------------------------------------------
 
     /**
      * Wraps a reserved job. $inPool is true under jobqueue:work (PoolWorker), and false under queue:work.
@@ -202,13 +216,13 @@ final class Job extends Base implements JobContract
             method_exists($command, 'assignJobId');
     }
 
-    /** @internal Whether Laravel has encrypted the command in this decoded payload. */
+    /** @internal Whether Laravel has encrypted the command in this payload. A plain serialized one starts with "O:". */
     public static function isEncrypted(mixed $payload): bool
     {
         return isset($payload['data']['commandName']) && !str_starts_with($payload['data']['command'], 'O:');
     }
 
-    /** @internal */
+    /** @internal Converts a time or an interval to seconds from now. Returns a number or null unchanged. */
     public static function toSeconds(\DateTimeInterface|\DateInterval|int|float|null $duration): int|float|null
     {
         $now = Carbon::now();
@@ -216,6 +230,8 @@ final class Job extends Base implements JobContract
 
         return $end instanceof \DateTimeInterface ? max(0, $end->format('U.u') - $now->format('U.u')) : $end;
     }
+
+    // ---- Steps: running one -----------------------------------------------------------------------------------------
 
     /**
      * Returns the extension's job, after making it call atStepBoundary() for each step.
@@ -243,7 +259,7 @@ final class Job extends Base implements JobContract
         int|float|null $timeout,
         ?\Closure $undo,
     ): mixed {
-        $isPastDeadline = false; // The deadline does not apply to a step that sets its own tries.
+        $isPastDeadline = false; // The deadline from retryUntil() does not apply to a step that sets its own tries.
         if ($tries === null) {
             ['tries' => $tries, 'isPastDeadline' => $isPastDeadline] = $this->stepTries();
         }
@@ -260,7 +276,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Implements HasSteps::callAll(). The undo gets the job's retry settings.
+     * Implements HasSteps::callAll(), a step that dispatches child jobs and waits for their results. The undo gets the
+     * job's retry settings.
      *
      * @internal
      * @param array<array> $children results of child()
@@ -279,8 +296,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline replaces `tries`.
-     * After the deadline, a step gets one try.
+     * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline (the time from the
+     * job's retryUntil()) replaces `tries`. After the deadline, a step gets one try.
      *
      * @return array{tries: int, isPastDeadline: bool} 0 tries means unlimited
      */
@@ -290,12 +307,13 @@ final class Job extends Base implements JobContract
         if ($deadline && $deadline < $this->currentTime()) {
             return ['tries' => 1, 'isPastDeadline' => true];
         }
+        // The lower limit applies. array_filter() drops those that are unset or unlimited.
         $limits = array_filter([$deadline ? null : $this->maxTries(), $this->maxExceptions()]);
 
         return ['tries' => $limits ? (int) min($limits) : 0, 'isPastDeadline' => false];
     }
 
-    /** @return list<int> */
+    /** @return list<int> the job's backoff in seconds, or else the worker's */
     private function stepBackoff(): array
     {
         return array_map(
@@ -319,6 +337,7 @@ final class Job extends Base implements JobContract
             $this->stepTimeout = $timeout;
             $this->restartAlarm();
             try {
+                // After the deadline, a step may still have its first try, but no retry.
                 if ($isPastDeadline && $step->failures > 0) {
                     throw MaxAttemptsExceededException::forJob($this);
                 }
@@ -345,6 +364,8 @@ final class Job extends Base implements JobContract
         };
     }
 
+    // ---- Steps: suspension, undos and timeouts ----------------------------------------------------------------------
+
     /**
      * Returns the result of $handle, or null if the job is suspended in it. An uncaught StepException suspends a job
      * that has pending undos.
@@ -364,9 +385,12 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Call this when handle() has ended, before Laravel takes the job for successful or suspended. If the job ran only
-     * to undo its steps and that is over, this throws so that Laravel fails it. If handle() has caught the failure of a
-     * step that has an undo, this suspends the job so that the next run undoes the step.
+     * Keeps a job with undos from counting as successful merely because handle() has ended. Call it before Laravel acts
+     * on that end. It does nothing except in two cases:
+     *
+     * - The job ran only to undo its steps, and that is over. This throws, so that Laravel fails the job.
+     * - handle() has caught the failure of a step that has an undo. This suspends the job, so that the next run undoes
+     *   that step.
      *
      * @internal
      * @throws JobUndone all undos have run
@@ -410,6 +434,8 @@ final class Job extends Base implements JobContract
         }
     }
 
+    // ---- Child jobs and chains --------------------------------------------------------------------------------------
+
     /**
      * Converts a child job to an item for Native::callAll(). $job is a Laravel job or, for a handler outside Laravel,
      * already such an item: [name, payload, 'queue' => …].
@@ -443,6 +469,7 @@ final class Job extends Base implements JobContract
     public function inheritance(): array
     {
         $job = $this->native;
+        // The payload's key '$arguments' has the job's arguments by name, such as {"userId": 42}. See Payload.
         $arguments = json_encode((object) $job->payload['$arguments'], JSON_PARTIAL_OUTPUT_ON_ERROR);
 
         return [
@@ -457,6 +484,8 @@ final class Job extends Base implements JobContract
             'afterBatch' => $this->payload()[JobOptions::CHAIN_FIELD] ?? null,
         ];
     }
+
+    // ---- Status -----------------------------------------------------------------------------------------------------
 
     /** @internal Whether an earlier run has stored a step. */
     public function hasStoredSteps(): bool
@@ -484,10 +513,14 @@ final class Job extends Base implements JobContract
         return $this->released || $this->isSuspended();
     }
 
+    // ---- Running ----------------------------------------------------------------------------------------------------
+
+    /** Runs the job, with its log captured and, if tracing is on, inside a span. */
     public function fire(...$arguments)
     {
         $this->onFire?->__invoke($this);
         $this->container->make(JobLog::class)->begin($this);
+        // The data of an encrypted job must not leak through its stored errors.
         if (Payload::isHidden($this->payload())) {
             JobInternals::hideExceptionMessages($this->native); // A QueryException, for example, quotes its bindings.
         }
@@ -521,6 +554,8 @@ final class Job extends Base implements JobContract
         throw $error;
     }
 
+    // ---- Releasing --------------------------------------------------------------------------------------------------
+
     public function release($delay = 0, ...$arguments)
     {
         // A middleware such as RateLimited is releasing a half-finished job. That must not use up its attempts.
@@ -532,7 +567,10 @@ final class Job extends Base implements JobContract
         $this->releaseWith(fn() => $this->releaseInStore($this->secondsUntil($delay)), [$delay, ...$arguments]);
     }
 
-    /** Pauses the job's group, or else its class, and releases the job without using an attempt. */
+    /**
+     * Pauses all jobs of this job's group (or of its class, if it has no group) for $delay, for example after an HTTP
+     * 429. Releases this job without using an attempt.
+     */
     public function throttle(\DateTimeInterface|\DateInterval|int|float $delay): void
     {
         $seconds = max(0, self::toSeconds($delay));
@@ -558,6 +596,8 @@ final class Job extends Base implements JobContract
             $release();
         }
     }
+
+    // ---- Failing ----------------------------------------------------------------------------------------------------
 
     /**
      * Fails the job. If the job itself or its middleware calls this, its pending undos run first: the job is suspended,
@@ -593,40 +633,43 @@ final class Job extends Base implements JobContract
         if ($e instanceof TimeoutExceededException) {
             $this->endRun(); // The process is about to be killed, so fireGuarded() will not get to call this.
         } elseif ($this->isInTransaction()) {
+            // Set the flags that Laravel's fail() would set, and let endRun() repeat this call.
             $this->failed = $this->deleted = true;
             $this->deferredOutcome ??= fn() => $this->failWithoutUndo($e);
 
             return;
         }
-        $this->failure = self::toFailure($e);
+
+        $this->finalError = self::toFailure($e);
         // A cancelled job gets no row in failed_jobs, from which `queue:retry all` would run it. The store is asked
         // because isCancelled() may be a second behind.
         $info = rescue(fn() => $this->driver->native()->find($this->native->id));
         $this->cancelled = $e instanceof JobUndone ? $e->reason === 'cancelled' : (bool) $info?->cancel;
-        if ($this->cancelled && $this->settleCancelledWithoutReport()) {
+        if ($this->cancelled && $this->settleIfAnotherRunReports()) {
             return;
         }
-        if ($info && $this->failsWithoutRunning($this->failure) && !$this->previousAttempt) {
-            self::addLastError($this->failure, $info);
+        // If Laravel has refused the job as "attempted too many times", add what went wrong.
+        if ($info && $this->isCausedByEarlierAttempt($this->finalError) && !$this->previousAttempt) {
+            self::addLastError($this->finalError, $info);
         }
-        $this->reportFailure($e, $arguments);
+        $this->callLaravelFail($e, $arguments);
     }
 
     /**
-     * Makes sure that Laravel's failed() and JobFailed occur only once for a cancelled job. If that is the task of
-     * another run, this settles the job and returns true.
+     * A cancelled job may run several times for its undos, but failed() and JobFailed must occur only once. If an
+     * earlier or a later run is responsible for them, this settles the job and returns true.
      */
-    private function settleCancelledWithoutReport(): bool
+    private function settleIfAnotherRunReports(): bool
     {
         // The job was dead already, and ran again only for its undos. Its failure was reported when it died.
-        if ($this->failure instanceof JobUndone && $this->failure->wasDead) {
+        if ($this->finalError instanceof JobUndone && $this->finalError->wasDead) {
             $this->markAsFailed();
             $this->delete();
 
             return true;
         }
         // If undos are pending, the run that finishes them reports the failure.
-        $this->suspended = $this->suspendToUndo($this->failure);
+        $this->suspended = $this->suspendToUndo($this->finalError);
         if ($this->suspended) {
             $this->releaseInStore(0);
         }
@@ -634,11 +677,15 @@ final class Job extends Base implements JobContract
         return $this->suspended;
     }
 
-    /** Calls Laravel's fail(), with a failed-job driver that skips a cancelled job and masks secrets. */
-    private function reportFailure(mixed $e, array $arguments): void
+    /**
+     * Calls Laravel's fail(), which calls delete() and the job's failed(), and dispatches JobFailed. For that call, the
+     * failed-job driver is replaced if it must record nothing (a cancelled job) or must mask secrets in the exception.
+     */
+    private function callLaravelFail(mixed $e, array $arguments): void
     {
         if (!$this->cancelled) {
-            // Tells the commands that erase jobs if the failed-job driver keeps copies outside the store.
+            // If the failed-job driver keeps a copy outside the store, note that in the store. A command that erases
+            // someone's jobs then knows that such copies exist.
             (new FailedJobEraser($this->container, $this->driver))->noteFailure();
         }
         $failer = $this->container->make('queue.failer');
@@ -646,13 +693,14 @@ final class Job extends Base implements JobContract
         if (!$this->fired && !$this->failed) {
             $this->deleteStaleFailedRow(); // For a job that has run, fireGuarded() has done this.
         }
-        $masked = MaskedException::of($this->failure, $this->native);
+        $masked = MaskedException::of($this->finalError, $this->native);
         try {
             if ($this->cancelled) {
                 $this->container->instance('queue.failer', new NullFailedJobProvider());
             } elseif ($masked) {
                 $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
             }
+            // failed() or a listener may retry this job. The driver must then know that it may not be dead yet.
             $this->driver->failingId = $this->native->id;
             parent::fail($e, ...$arguments);
         } finally {
@@ -663,6 +711,8 @@ final class Job extends Base implements JobContract
             $this->transactions->afterRecordingFailure();
         }
     }
+
+    // ---- Deleting ---------------------------------------------------------------------------------------------------
 
     /**
      * Settles the job as done or, because Laravel's fail() also calls this, as failed. Inside a transaction it takes
@@ -694,13 +744,14 @@ final class Job extends Base implements JobContract
     {
         if ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
             // The job stays in the store as a dead job. With the failed-job driver FailedJobs, that is its only record.
+            // `undo: false` fails it at once, because any undos that should run have run by now.
             $this->settle(
-                fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.', undo: false),
-                $this->failure,
+                fn() => $this->native->fail($this->finalError ?? 'The job was marked as failed.', undo: false),
+                $this->finalError,
             );
-        } elseif ($this->failure) {
+        } elseif ($this->finalError) {
             // Only Laravel's failed-job driver keeps the job.
-            $this->settle(fn() => $this->native->delete($this->failure), $this->failure);
+            $this->settle(fn() => $this->native->delete($this->finalError), $this->finalError);
         } elseif ($this->result !== null && !$this->inPool) {
             // PoolWorker does not need this, because it returns the result to the extension.
             $this->settle($this->storeResult(...));
@@ -708,6 +759,8 @@ final class Job extends Base implements JobContract
             $this->settle($this->native->delete(...));
         }
     }
+
+    // ---- Tries, and the deadline from retryUntil() ------------------------------------------------------------------
 
     /**
      * Returns 0 (unlimited) before a run for undos, so that Laravel does not refuse it as attempted too many times.
@@ -738,7 +791,8 @@ final class Job extends Base implements JobContract
         if (!self::hasSteps($this->payload()['data']['commandName'] ?? null)) {
             return false;
         }
-        // A stall is a delivery whose worker disappeared before it reported the job as running.
+        // A worker has died while it had the job, perhaps in a step. That counts as a crash if it had reported the job
+        // as running, and otherwise as a stall.
         if ($this->native->stalls + $this->native->crashes > 0) {
             return true;
         }
@@ -785,15 +839,15 @@ final class Job extends Base implements JobContract
             return false;
         }
 
-        // A job that was cancelled before its first delivery and then retried has no earlier deliveries. Detecting it
-        // costs a query, so that is done only once the deadline has passed.
+        // The first test misses a job that was cancelled before any worker took it, and then retried. Detecting that
+        // costs a query, so it is done only once the deadline has passed.
         return $this->container->make('cache.store')->has($cacheKey) || $this->wasCancelledWhileWaiting();
     }
 
-    /** How often the job had been delivered when it was last retried as a dead job, or 0 if it never was. */
+    /** How often workers had reserved the job when an operator last retried it as a dead job, or 0 if none has. */
     private function deliveriesBeforeRetry(): int
     {
-        // Both count the job's deliveries, but retrying a dead job resets only `deliveries`.
+        // `fence` counts all reservations ("deliveries") of the job, and `deliveries` only those since that retry.
         return $this->native->fence - $this->native->deliveries;
     }
 
@@ -805,10 +859,11 @@ final class Job extends Base implements JobContract
         return $first && $first['outcome'] === 'stopped' && $first['worker'] === null;
     }
 
+    // ---- Other methods that the worker calls ------------------------------------------------------------------------
+
     /**
-     * Releases a job that was neither deleted, released nor failed. It becomes available
-     * retry_after seconds after its start, which is when its reservation would expire with
-     * Laravel's own drivers.
+     * Releases a job that was neither deleted, released nor failed. It becomes available retry_after seconds after its
+     * start, which is when its reservation would expire with Laravel's own drivers.
      *
      * @internal
      */
@@ -857,8 +912,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Substitutes GuardedCallQueuedHandler for Laravel's handler. An application that binds its own CallQueuedHandler
-     * keeps it.
+     * Replaces Laravel's CallQueuedHandler with a subclass that supports steps and checks for open transactions. An
+     * application that binds its own CallQueuedHandler keeps it.
      */
     protected function resolve($class, ...$arguments)
     {
@@ -866,6 +921,8 @@ final class Job extends Base implements JobContract
             ? $this->container->make(GuardedCallQueuedHandler::class, ['job' => $this])
             : parent::resolve($class, ...$arguments);
     }
+
+    // ---- Helpers for running ----------------------------------------------------------------------------------------
 
     /**
      * Returns a new deadline from the job's retryUntil(), as Laravel's queue:retry does. A job without that method,
@@ -879,6 +936,7 @@ final class Job extends Base implements JobContract
             fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)),
             report: false,
         );
+        // A copy of a job was enqueued later than its deadline was computed, so the time in its payload is used.
         $createdAt = Payload::isRerun($this->native) ? $this->payload()['createdAt'] ?? null : null;
 
         return is_object($command) && method_exists($command, 'retryUntil')
@@ -944,6 +1002,8 @@ final class Job extends Base implements JobContract
         }
     }
 
+    // ---- Helpers for storing the outcome ----------------------------------------------------------------------------
+
     /**
      * Whether the failed job must stay in the store although a failed-job driver of Laravel records it too.
      *
@@ -970,6 +1030,7 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** Completes a child job with the result for its parent. If that cannot be stored, the job fails without undos. */
     private function storeResult(): void
     {
         try {
@@ -1010,7 +1071,7 @@ final class Job extends Base implements JobContract
     }
 
     /** Whether Laravel has raised $error because of earlier attempts, without running the job this time. */
-    private function failsWithoutRunning(?\Throwable $error): bool
+    private function isCausedByEarlierAttempt(?\Throwable $error): bool
     {
         return $error instanceof TimeoutExceededException
             ? $this->previousAttempt
@@ -1048,7 +1109,8 @@ final class Job extends Base implements JobContract
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
-            if ($this->failsWithoutRunning($error)) {
+            // Tell the extension how to record this run: as no attempt at all, or as one that timed out.
+            if ($this->isCausedByEarlierAttempt($error)) {
                 JobInternals::markNotAttempted($this->native);
             } elseif ($error instanceof TimeoutExceededException) {
                 JobInternals::markTimedOut($this->native);

@@ -10,34 +10,42 @@ use Symfony\Component\Messenger\Handler\HandlerDescriptor;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 
 /**
- * Links a received envelope to its job in the store. Middleware and event listeners can read it.
+ * Links a received envelope to its job in the store. Middleware and event listeners can read the properties that the
+ * constructor declares.
  *
- * The internal properties are the state of one delivery, which the bundle's transport, middleware and listeners share.
- * Those about steps and undos (the functions that reverse steps) concern handlers that use the service Steps.
- *
- * A dead job has failed permanently, and is kept in the store so that it can be inspected and retried.
+ * The internal properties are notes that the bundle's transport, middleware and listeners leave for each other while
+ * the message is handled. For example, Messenger calls Transport::reject() without the exception, so a listener puts
+ * that here first.
  */
 final class JobStamp implements NonSendableStampInterface
 {
+    // ---- The outcome ------------------------------------------------------------------------------------------------
+
     /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */
     public bool $settled = false;
 
-    /** @internal if set, ack() and reject() keep the message as a dead job with this error, instead of deleting it */
+    /**
+     * @internal set after a permanent failure if the job must stay in the store as a "dead" job, to be inspected and
+     *     retried. ack() and reject() then store this error instead of deleting the job.
+     */
     public ?\Throwable $failure = null;
 
     /** @internal the error of this attempt, whether or not a retry follows; null if it has not failed */
     public ?\Throwable $error = null;
 
     /**
-     * @internal equals $error only while Messenger's retry listener runs. It tells Transport::send() to retry this job
-     *     instead of creating a new one.
+     * @internal the attempt's error, but only while Messenger's retry listener runs. That listener retries by sending
+     *     the envelope again, and this tells Transport::send() to reuse the job instead of creating a new one.
      */
     public ?\Throwable $retrying = null;
 
     /**
-     * @internal the timeout or crash of an earlier attempt, which AbortMiddleware throws instead of calling handlers
+     * @internal the timeout or crash that ended the previous attempt before Messenger could see a failure.
+     *     AbortMiddleware throws it instead of calling the handlers, so that Messenger's retry strategy applies.
      */
     public ?\Throwable $abort = null;
+
+    // ---- The handlers, which SuspensionBoundary calls one at a time -------------------------------------------------
 
     /** @internal the handler that is running */
     public ?HandlerDescriptor $handler = null;
@@ -48,26 +56,35 @@ final class JobStamp implements NonSendableStampInterface
      */
     public array $nextHandlers = [];
 
-    /** @internal whether the next lookup of handlers returns only one. See SuspensionBoundary. */
+    /** @internal tells HandlerTracker to answer Messenger's next lookup of handlers with only the next one */
     public bool $takesOneHandler = false;
+
+    // ---- Steps: parts of a handler whose results are stored, so that a later run skips them -------------------------
 
     /** @internal the name of the handler that has used a step in this run */
     public ?string $stepHandler = null;
 
-    /** @internal whether that handler has reached a step with an undo since it last called Steps::commit() */
+    /**
+     * @internal whether that handler has reached a step with an undo, a function that reverses the step if the job
+     *     gives up or is cancelled. Steps::commit() makes the earlier steps final, and resets this.
+     */
     public bool $hasUndos = false;
 
-    /** @internal what Steps::fail() has thrown */
+    /** @internal what Steps::fail() has thrown. It is kept so that the job fails even if the handler catches it. */
     public ?\Throwable $failedWith = null;
 
     /** @internal whether this run has finished the undos of a cancelled job, which the store does not show yet */
     public bool $endsCancelled = false;
+
+    // ---- The handler's result ---------------------------------------------------------------------------------------
 
     /** @internal whether a process pool of jobqueue:work has delivered the job, and so will store $result itself */
     public bool $inPool = false;
 
     /** @internal what the handler has returned, if another message waits for that in Steps::call() */
     public mixed $result = null;
+
+    // ---- Public properties ------------------------------------------------------------------------------------------
 
     /**
      * @param Transport $transport the transport whose queue holds the job

@@ -1,28 +1,43 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts the function or undo of a step that has begun.
+ * Does the bookkeeping before the application's code for a step is called.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step when its job gives up, like a
- * compensation in a saga.
+ * A step is a named part of a handler, such as "charge", whose outcome is stored so that a later
+ * run of the job does not repeat it. It has a function, and may have an "undo", such as a refund,
+ * which reverses it if the job gives up. When a handler reaches a step:
+ *
+ * 1. jobq__step_begin (begin.h) looks up what earlier runs have stored. It returns `begun`, the
+ *    library's state of the step.
+ * 2. If the function or the undo has to run, jobq__function_start or jobq__undo_start prepares one
+ *    try of it. `options` are the step's own settings, such as its tries and timeout.
+ * 3. The PHP or Python extension receives *step_out, whose state (JOBQ_STEP_*) says what to call.
+ * 4. The extension reports the outcome with jobq_job_step_done or jobq_job_step_failed.
  */
 #ifndef JOBQ_API_STEPS_FUNCTION_H
 #define JOBQ_API_STEPS_FUNCTION_H
 
 #include "orchestration/steps/store.h"
 
-/* Starts a try of a step whose state is RUNNING. The caller then runs the function, unless
- * *step_out is FAILED because a crash or timeout of the previous run has used the last try. Returns
- * 0 or an error code. */
+/* Starts a try of the function of a step that has not ended. Returns an error code, or 0 with one
+ * of these states in *step_out:
+ *
+ *     RUNNING     call the function
+ *     FAILED      do not call it: a crash or timeout in the previous run has used the last try */
 int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                          bool has_undo, jobq_step *step_out);
-/* Starts a try of the undo of a step for which jobq__step_begin has reported UNDO. *step_out is
- * UNDO, or SUSPENDED if no try is left or the worker is stopping. Returns 0 or an error code. */
+
+/* Starts a try of the step's undo. Returns an error code, or 0 with one of these states:
+ *
+ *     UNDO        call the undo
+ *     SUSPENDED   leave the handler: the undo has no try left, or the worker is stopping */
 int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                      jobq_step *step_out);
-/* Fills the public *step_out from the step's current state. */
+
+/* Copies the step's current state to the public struct that the extension sees. */
 void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out);
-/* Returns a copy of the failure in the job's arena, whose location names the step. */
+
+/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
+ * Order.php:12`. The strings are copied into memory that the job owns. */
 jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
                                       const jobq_step_failure *failure);
 

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
- * record metrics and recent jobs for the dashboard. An entry (jobq_activity) is identified by its
- * kind, queue, time and label. Each has a weight of at least 1, and the amount to read or keep is
- * given as a total weight. The queries are in sql/queries/activity.sql.
+ * record metrics and recent jobs for the dashboard. The queries are in sql/queries/activity.sql.
+ *
+ * An entry (jobq_activity) is identified by its kind, queue, time and label. It holds a few
+ * counters (`sums`), a maximum (`peak`) and opaque data, whose meaning depends on the kind.
+ *
+ * Entries differ in size, so each has a "weight": 1 for an entry of metrics, and more for a large
+ * list of recent jobs. Callers say how much to read or keep as a total weight (range->weight).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/activity.sql.inc"
@@ -58,6 +62,8 @@ int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t 
     return rc;
 }
 
+/* Reads the newest entries of the time range into range->entries, until they weigh
+ * range->weight. */
 static int select_entries(mysql_store *store, void *context)
 {
     jobq_activity_range *range = context;
@@ -78,9 +84,9 @@ int jobq__mysql_read_activity(void *handle, jobq_activity_range *range)
 
 /* Deletes a bounded number of entries older than range->from_ms, from any queue. If the range names
  * a queue, also deletes that queue's oldest entries until about range->weight is left. */
-static int delete_entries(mysql_store *store, void *context)
+static int trim_entries(mysql_store *store, void *context)
 {
-    enum { EXCESS_AT, EXCESS_LABEL };
+    enum { CUTOFF_AT, CUTOFF_LABEL };
     const jobq_activity_range *range = context;
     const mysql_arg kind = int_arg(range->kind), queue = bytes_arg(range->queue);
     jobq__sql_rows *row;
@@ -90,22 +96,26 @@ static int delete_entries(mysql_store *store, void *context)
 
     if (rc != 0 || !range->queue.p)
         return rc;
+
+    /* Find the cutoff, the newest entry that no longer fits. No row (0) means that all fit. */
     rc = jobq__mysql_select_row(store, SQL_EXCESS_ACTIVITY_GET,
                                 ARGS(kind, queue, int_arg(range->weight)), &row);
     if (rc <= 0)
         return rc;
-    if (!row->copy(row, EXCESS_LABEL, &store->scratch, &label))
+    if (!row->copy(row, CUTOFF_LABEL, &store->scratch, &label))
         return jobq__error_nomem();
+
+    /* Delete that entry and all older ones. */
     return jobq__mysql_run(
         store, SQL_EXCESS_ACTIVITY_DELETE,
-        ARGS(kind, queue, int_arg(row->integer(row, EXCESS_AT)), bytes_arg(label)));
+        ARGS(kind, queue, int_arg(row->integer(row, CUTOFF_AT)), bytes_arg(label)));
 }
 
 int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
 {
     jobq_activity_range copy = *range;
 
-    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, delete_entries, &copy);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, trim_entries, &copy);
 }
 
 /* Locks the queue's oldest entries, reads them into range->entries, and deletes those it read. */
@@ -122,6 +132,7 @@ static int pop_entries(mysql_store *store, void *context)
     if (rc != 0 || !range->entries)
         return rc;
 
+    /* Delete up to and including the last entry that was read, with the same query as a trim. */
     last = range->entries;
     while (last->next)
         last = last->next;

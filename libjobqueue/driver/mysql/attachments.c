@@ -2,19 +2,21 @@
  *
  * Reads and changes a job's attachments: named values that are stored with the job, such as a
  * signal sent to it or the saved result of a step of its handler. A delayed job can await one name,
- * and writing that name ends its delay. For example, a job that awaits the signal "approved"
- * sleeps until another process writes that signal.
+ * and writing that name ends its delay. For example, a job that awaits the signal "approved" sleeps
+ * until another process writes that signal.
  *
- * One call (jobq_attachments) can write values, set the awaited name, and read all values. Writing
- * a NULL value deletes the name. A call that names a worker is "fenced": it applies only while that
- * worker has the job reserved. A rejected call is not an error, and only sets params->result.
+ * The entry point is jobq__mysql_attachments, near the end. One call can combine these requests:
  *
- * Common calls take one statement (try_one_statement). The others lock the job's row, which orders
- * them with all other changes of the job, then write the values, update the job and read the result
- * (use_separate_statements).
+ *     params->writes    set these values; a NULL value deletes the name
+ *     params->only_new  reject the call if one of those names exists
+ *     params->awaited   make the job await this name, or get its value if it has one already
+ *     params->read      return all values
  *
- * store->in_doubt is set while a write may have been committed without a reply. If the connection
- * is lost then, the caller is told that the outcome is unknown.
+ * A rejected call changes nothing. It returns 0, with the reason in params->result.
+ *
+ * There are two paths. The fast path (try_one_statement) does the common calls in one round trip.
+ * The general path (use_separate_statements) locks the job's row, writes the values, updates the
+ * job and reads the result.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
@@ -31,6 +33,8 @@ typedef struct {
     mysql_journal_job identity; /* its queue, id and group */
 } job_row;
 
+/* ---- examining a call ------------------------------------------------------------------------ */
+
 static int check_sizes(const mysql_store *store, const jobq_attachments *params)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
@@ -44,6 +48,9 @@ static int check_sizes(const mysql_store *store, const jobq_attachments *params)
     return 0;
 }
 
+/* A call from the job's own worker is "fenced": it applies only while that worker still has the job
+ * reserved, so that a stalled worker cannot overwrite the work of its replacement. params->token
+ * identifies the reservation by the job's primary key (seq) and a nonce. */
 static bool is_fenced(const jobq_attachments *params)
 {
     return params->worker.p != NULL;
@@ -58,6 +65,8 @@ static bool is_change(const jobq_attachments *params)
 {
     return params->write_count > 0 || starts_wait(params);
 }
+
+/* ---- the fast path: writing ------------------------------------------------------------------ */
 
 /* Whether the call suits SQL_ATTACHMENTS_WRITE_AT_ONCE, which sets a few values but can neither
  * delete nor list any. */
@@ -101,19 +110,25 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
         names[i] = params->writes[i].key;
         values[i] = params->writes[i].value;
     }
-    /* Until the reply arrives, the block's transaction may be open or already committed. */
+
+    /* Until the reply arrives, the block's transaction may be open or already committed. If the
+     * connection is lost while in_doubt is set, the write's outcome is reported as unknown. */
     store->in_transaction = store->in_doubt = true;
     rc = jobq__mysql_first_result(store, &call, &row);
     if (rc <= 0 || !row->next(row))
         return jobq__mysql_handle_compound_error(store,
                                                  rc < 0 ? rc : jobq__mysql_missing_result_error());
+
+    /* The block has two results. The first is one row, which says whether it has made the
+     * change. */
     accepted = row->integer(row, ACCEPTED);
     params->now_ms = row->integer(row, NOW);
     if (row->copy(row, AWAITED_VALUE, params->out, &params->awaited_value))
         rc = jobq__mysql_next_result(store, row);
     else
         rc = jobq__mysql_handle_compound_error(store, jobq__error_nomem());
-    /* The last result is the reply to COMMIT. After a transient error such as a deadlock, the call
+
+    /* The second is the reply to COMMIT. After a transient error such as a deadlock, the call
      * is retried. After any other error, the commit may or may not have happened. */
     if (rc < 0)
         return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
@@ -143,6 +158,8 @@ static int try_single_write(mysql_store *store, jobq_attachments *params)
     return rc < 0 ? rc : store->matched_rows > 0;
 }
 
+/* ---- the general path ------------------------------------------------------------------------ */
+
 /* Selects the job's row. Returns 1, 0 if there is none, or an error. For a write or a fenced call,
  * it starts a transaction and locks the row. That transaction has a short idle timeout, because the
  * lock would keep other workers from taking over the job if this process froze. */
@@ -171,7 +188,7 @@ static int select_and_lock_job(mysql_store *store, const jobq_attachments *param
  * not exist, or a write finds it done. */
 static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
 {
-    enum { SEQ, STATE, HAS_ATTACHMENTS, AWAITED, NOW, JOURNAL_COLUMNS };
+    enum { SEQ, STATE, HAS_ATTACHMENTS, AWAITED, NOW, FIRST_IDENTITY_COLUMN };
     jobq__sql_rows *row = NULL;
     int rc = select_and_lock_job(store, params, &row);
 
@@ -190,7 +207,7 @@ static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
         params->result = JOBQ_ENOTFOUND;
     if (!row->copy(row, AWAITED, &store->scratch, &job->awaited))
         return jobq__error_nomem();
-    return jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job->identity);
+    return jobq__mysql_read_journal_job(store, row, FIRST_IDENTITY_COLUMN, &job->identity);
 }
 
 /* Rejects the call in params->result if one of the names to write exists. */
@@ -225,6 +242,7 @@ static int add_boundaries(mysql_store *store, const job_row *job)
     return rc ? rc : jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD, args);
 }
 
+/* Deletes the names whose value is NULL one by one, and then sets all others together. */
 static int write_values(mysql_store *store, const jobq_attachments *params, const job_row *job)
 {
     enum { ROW_SIZE = 3 };
@@ -268,6 +286,7 @@ static int read_awaited_value(mysql_store *store, jobq_attachments *params, cons
     return row->copy(row, 0, params->out, &params->awaited_value) ? 0 : jobq__error_nomem();
 }
 
+/* Wakes the job if it is delayed, because the name that it awaits has been written. */
 static int end_delay(mysql_store *store, job_row *job)
 {
     if (job->state != SQL_STATE_DELAYED)
@@ -325,6 +344,8 @@ static int apply_to_job(mysql_store *store, jobq_attachments *params, job_row *j
     return rc;
 }
 
+/* ---- the fast path: reading ------------------------------------------------------------------ */
+
 /* Reads all values without a lock. Returns 1, 0 if the worker has lost the job, or an error. */
 static int try_fenced_read(mysql_store *store, jobq_attachments *params)
 {
@@ -340,9 +361,12 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *params)
     if (rc <= 0)
         return rc;
     params->now_ms = rows->integer(rows, NOW);
+    /* A job without attachments yields one row whose name is NULL. */
     rc = jobq__mysql_is_null(rows, NAME) ? 0 : jobq__sql_read_attachments(rows, params);
     return rc < 0 ? rc : 1;
 }
+
+/* ---- choosing a path ------------------------------------------------------------------------- */
 
 /* Returns 1 if one statement did the whole call, or an error. Returns 0 if the call is too complex
  * for one statement or was rejected. Nothing has changed then, and use_separate_statements performs
@@ -387,6 +411,8 @@ static int change_and_read(mysql_store *store, void *context)
     return handled ? 0 : use_separate_statements(store, params);
 }
 
+/* ---- entry points ---------------------------------------------------------------------------- */
+
 /* A write whose reply is lost fails with JOBQ_EUNKNOWN. With params->no_wait, the call gives up
  * after a few milliseconds if the job's row is locked. */
 int jobq__mysql_attachments(void *handle, jobq_attachments *params)
@@ -397,6 +423,7 @@ int jobq__mysql_attachments(void *handle, jobq_attachments *params)
     return jobq__mysql_run_operation(handle, flags, change_and_read, params);
 }
 
+/* Deletes all attachments of the job with primary key `seq`, and notes that in its row. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq)
 {
     const int rc = jobq__mysql_run(store, SQL_ATTACHMENTS_DELETE, ARGS(int_arg(seq)));

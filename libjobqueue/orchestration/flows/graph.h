@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The jobs ("members") of a chain or dependency graph while it is being created. They are kept in
- * memory, so that their dependencies can be validated before anything is stored.
+ * Holds the jobs ("members") of a chain or dependency graph in memory while it is being created, so
+ * that their dependencies can be validated before anything is stored.
+ *
+ * For a graph in which "publish" runs after "resize" and "scan", api/flows/create.c does this:
+ *
+ * 1. It calls jobq__graph_add for each of the three jobs.
+ * 2. It calls jobq__graph_link, which makes "publish" a dependent of the other two.
+ * 3. It calls jobq__graph_store_member for each job.
+ * 4. It pushes "resize" and "scan", which wait for nothing.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_GRAPH_H
 #define JOBQ_ORCHESTRATION_FLOWS_GRAPH_H
@@ -13,9 +20,11 @@ typedef struct {
     const char **after; /* the keys of its dependencies */
     size_t after_count;
     jobq_slice push; /* the encoded job */
-    jobq_slice tags; /* a copy of the job's tags */
-    /* Set by jobq__graph_link: */
-    size_t *dependencies, *dependents; /* indexes of members, without duplicates */
+    jobq_slice tags; /* a copy of the job's tags, its search labels such as "user:42" */
+
+    /* Set by jobq__graph_link: the members that this one waits for, and those that wait for it.
+     * Both are indexes into jobq__graph.members, without duplicates. */
+    size_t *dependencies, *dependents;
     size_t dependency_count, dependent_count;
 } jobq__graph_member;
 
@@ -23,23 +32,33 @@ typedef struct {
 typedef struct {
     jobq__graph_member *members;
     size_t count, capacity;
-    jobq__arena arena;
-    jobq__buf scratch;
+    jobq__arena arena; /* owns everything that the members point to */
+    jobq__buf scratch; /* a reusable buffer for encoding */
 } jobq__graph;
 
 void jobq__graph_free(jobq__graph *graph);
-/* Returns 0, or JOBQ_EINVAL if `key` cannot be the key of a member. */
+
+/* Returns 0 for a valid key: 1 to 255 bytes of UTF-8 without control characters or a leading "#".
+ * Otherwise returns JOBQ_EINVAL. */
 int jobq__graph_check_key(const char *key);
-/* Adds a copy of the member. If `key` is NULL, it depends on the previous member. Returns 0,
+
+/* Adds a copy of the job as a member. In a graph, it has a `key` and runs `after` the members with
+ * those keys. In a chain, `key` is NULL and it runs after the previous member. Returns 0,
  * JOBQ_EINVAL or JOBQ_ENOMEM. */
 int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, const char *key,
                     const char *const *after, size_t after_count);
-/* Resolves the dependencies, and gives each member the tags that all of its dependencies share.
- * Returns 0, JOBQ_ENOMEM, or JOBQ_EINVAL for a duplicate key, an unknown key or a cycle. */
+
+/* Resolves the keys in `after` to members. Each member also inherits the tags that all of its
+ * dependencies share, so that a search for "user:42" finds the follow-up jobs too. Returns 0,
+ * JOBQ_ENOMEM, or JOBQ_EINVAL for a duplicate key, an unknown key or a cycle. */
 int jobq__graph_link(jobq__graph *graph);
-/* Writes the record of the i-th member, and returns its size. It holds the member's dependents and,
- * if the member must wait, its job. The caller pushes the other jobs. Once per JOBQ__OUTLINE_PAGE
- * members, this also writes a page of the member list that is kept for display. */
+
+/* Writes the i-th member to the transaction, under the chain's or graph's id `flow`. The record
+ * lists the member's dependents. If the member has dependencies, it also holds the job until that
+ * can be pushed. Together, the calls also write the list of members that operators see.
+ *
+ * Returns the record's size in bytes, by which the caller splits a large graph into several
+ * commits. Errors are recorded in `txn`. */
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow);
 
 #endif

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the jobs ("members") of a cancelled chain, batch or graph from starting. Whoever fetches
- * members reads the state of their flows before it starts them. Other jobs cause no read.
+ * Keeps the jobs ("members") of a cancelled flow (a chain, batch or graph) from starting. Removing
+ * them from their queues takes time, so a worker may still fetch some. It therefore calls:
+ *
+ * 1. jobq__members_check_flows after each fetch, which notes a verdict in each member;
+ * 2. jobq__member_may_start before it starts a job, which acts on that verdict.
+ *
+ * The child jobs that a handler starts and waits for are a flow too. They must not start once their
+ * parent job has stopped waiting for them.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
 #define JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
@@ -12,19 +18,23 @@
 /* The verdicts in jobq_record.flow_check. 0 means that the job is not a member. Every value above
  * PASSED keeps the job from starting. */
 enum {
-    JOBQ__FLOW_CHECK_PASSED = 1,
-    JOBQ__FLOW_CHECK_STOPPED,   /* the flow is cancelled or abandoned */
-    JOBQ__FLOW_CHECK_UNWANTED,  /* a child job whose parent no longer waits for it */
-    JOBQ__FLOW_CHECK_FAILED,    /* the check met an error */
-    JOBQ__FLOW_CHECK_UNREADABLE /* the flow's record is damaged */
+    JOBQ__FLOW_CHECK_PASSED = 1, /* the job may start */
+    JOBQ__FLOW_CHECK_STOPPED,    /* the flow is cancelled, or its creation was never finished */
+    JOBQ__FLOW_CHECK_UNWANTED,   /* a child job whose parent no longer waits for it */
+    JOBQ__FLOW_CHECK_FAILED,     /* the check met an error */
+    JOBQ__FLOW_CHECK_UNREADABLE  /* the flow's record is damaged */
 };
 
-/* Sets `flow_check` in the members among the fetched jobs, and cancels any flow of child jobs whose
- * parent no longer waits. Returns 0, or the error of a failed read or an unreadable flow. The other
- * members are still checked after an error. */
+/* Reads the flows of the members among the fetched jobs, and sets their `flow_check`. Other jobs
+ * cause no read. If a child job's parent no longer waits, this also cancels the child's flow.
+ *
+ * Returns 0 or an error code. An error for one member does not keep the others from being
+ * checked. */
 int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched);
-/* Returns true if `flow_check` lets the job start. Otherwise *out says what to do with the job: it
- * ends if its flow is STOPPED, and is postponed for any other verdict. */
+
+/* Returns true if the job may start. Otherwise fills *out with the outcome that the caller must
+ * store instead, using the job's retry settings (`policy`) and attempt counters. With STOPPED, the
+ * job ends. Any other verdict may still change, so the job is postponed. */
 bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
                             const jobq_counters *counters, jobq__start_rejection *out);
 

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the coordinator (coordinator/round.h) remembers between its rounds in order to apply
- * limits to a queue and to its groups of jobs. A job that waits for a limit is "blocked".
+ * The stored counters behind a queue's concurrency and rate limits.
  *
- * A group is active, and has a key, while it has blocked jobs or uses part of a limit (usage.h).
- * It is runnable if it has blocked jobs and its own limits allow another one to be admitted (made
- * ready). Each runnable group has a second key that sorts by the group's next turn, so that a round
- * finds the groups to serve without reading the others. Jobs that wait for something else, such as
- * the limit of their name, are found through a wait list instead (lanes.h).
+ * A job that is subject to a limit starts out blocked. A worker repeatedly runs a "round": one
+ * transaction that loads this state, admits (makes ready) the jobs that the limits allow, and saves
+ * the state again.
  *
- * Turns are points on a virtual clock. Each admission moves the clock to the group's turn, and
- * postpones the group's next turn by an amount that is inversely proportional to its weight.
+ * Suppose that each customer's jobs are a group with a concurrency of 2, and that "acme" has one
+ * running job and five blocked ones. The queue's sorted key-value map then has:
  *
- * A "round" is one iteration of the coordinator. A "lane" has the blocked jobs of a group that
- * match the same "selectors", which are the job names, tags and arguments that have a limit or
- * pause.
+ *     QUEUE_STATE            jobq__queue_state: the totals of all groups
+ *     GROUP, "acme"          jobq__group_state: 1 of 2 slots used, 5 blocked jobs, turn 70
+ *     RUNNABLE, 70, "acme"   an index entry, present while the group could start another job
+ *
+ * A group's "turn" is its place in line. The group with the lowest turn is served next, and its
+ * turn then grows (fairness.h). A round therefore needs to read only the start of the index.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_STATE_H
@@ -22,19 +22,27 @@
 #include "orchestration/limits/lanes.h"
 
 typedef struct {
-    jobq__shared_rules rules;
-    jobq__usage usage; /* of all groups together */
-    int64_t clock;     /* the turn of the latest admission */
+    jobq__shared_rules rules; /* the configured limits and pauses */
+    jobq__usage usage;        /* how much of the queue's limit all groups use together */
+    int64_t clock;            /* the turn that was served last */
+
+    /* The numbers of GROUP and of RUNNABLE keys. A group is active, and so has a GROUP key, while
+     * it has blocked jobs or uses part of a limit. */
     int64_t active_groups, runnable_groups;
-    bool has_default_group; /* the hidden group of the jobs without a group is active */
+    /* Whether the default group is active. It holds the jobs that were pushed without a group. */
+    bool has_default_group;
+    /* The state of the limits on job names, tags and arguments, which apply across groups. */
     jobq__queue_lanes lanes;
-    /* How many extra groups and jobs the next round reads. It is above 0 if the last round found
-     * that the first ones were held back or deleted. */
+
+    /* How many extra groups and jobs the next round reads. A round raises this if the first jobs in
+     * line were held back or deleted, so that the next one gets past them. */
     int64_t lookahead;
     /* After a limit for a prefix such as "customer-*" has changed, the active groups are examined
      * page by page. This is the name at which the next page starts, or NULL outside such a scan. */
     jobq_slice scan_from;
-    bool may_lack_keys; /* a runnable group's second key may be missing, because of damage */
+
+    /* Index entries may be missing, so rounds check the entries of the groups that they load. */
+    bool may_lack_keys;
     /* NULL, or a description of the record that could not be decoded, for error messages. The state
      * must then not be used or saved. */
     const char *unreadable;
@@ -42,59 +50,79 @@ typedef struct {
 
 typedef struct {
     jobq_slice name;
-    jobq__usage usage;
-    jobq__lane base; /* the lane without selectors, and the head of the list of lanes */
+    jobq__usage usage; /* how much of the group's own limit is in use */
+
+    /* The group's blocked jobs wait in a linked list of "lanes" (lanes.h), and all start in this
+     * first one. If the job name Export has its own limit, for example, blocked exports move to
+     * another lane so that they do not hold up the rest. */
+    jobq__lane base;
     /* Running totals of the jobs that have entered the base lane, and of those known to have left
      * it. The difference is an upper bound of its size, because the store does not report the
      * deletion of blocked jobs. */
     int64_t arrived, taken;
-    int64_t turn;
-    /* What the store has: */
-    bool was_active;
-    int64_t runnable_turn;  /* the turn in the group's second key, or 0 if it has no such key */
+    int64_t turn; /* the group's place in line */
+
+    bool was_active;        /* the group had a GROUP key when it was loaded */
+    int64_t runnable_turn;  /* the turn in its stored RUNNABLE key, or 0 if it has none */
     const char *unreadable; /* as for the queue */
 } jobq__group_state;
 
-/* The prefetch functions add the keys that the load functions need to the transaction's next
- * read. The save functions delete the keys of a group or queue that has become idle. */
+/* ---- the queue ------------------------------------------------------------------------------- */
+
+/* Adds the keys that loading needs to the transaction's next read, to save a round trip. */
 void jobq__queue_state_prefetch(jobq__txn *txn);
+/* Reads the state and the configured limits. Check out->unreadable afterwards. */
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out);
+/* Writes the state, or deletes it if the queue has become idle. Save the groups first. */
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue);
-/* Like jobq__usage_change, for the queue and for the selectors of the jobs' lane. */
+
+/* Updates the usage after `count` jobs were admitted or have ended, for example. The flags
+ * (JOBQ_ADMISSION_*) say how they counted against limits before, and how they do now. `selectors`
+ * identifies the limits on names, tags and arguments that they count against too. */
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count);
-/* Whether a group may have a job of at least that priority which only the queue's own limit could
- * hold back. Call it after the groups have been saved. */
+/* Whether there may be a blocked job of at least that priority that could be admitted if the
+ * queue's own limit has room. Save the groups first. */
 bool jobq__queue_has_runnable(jobq__queue_state *queue, uint8_t min_priority);
-/* Returns how much of `demand` the queue's own limit and the size of a commit allow. */
+/* Returns how many of the `demand` wanted jobs fit into the queue's own limit and one commit. */
 int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand);
 
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+/* These two work like those for the queue. A group that is not stored loads as an idle one. */
 void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name);
 jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
                                          jobq_slice name);
-/* Also updates the queue's counts of groups. Call it at most once per loaded group. */
+/* Writes the group's state and index entries, or deletes them if it has become idle. Call it at
+ * most once per loaded group, because it also adjusts the counts of groups in `queue`. */
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
+
 /* Whether the group's own limits allow another job. */
 bool jobq__group_has_room(const jobq__group_state *group);
-/* Sets both totals, and base.has_jobs from them. Neither may decrease: when an admission finds the
- * lane empty, the store reports the value that `arrived` had then, and a later round raises `taken`
- * to that value. */
+/* Sets both totals, and base.has_jobs from their difference. Never lower a total, because the
+ * store's reports refer to earlier values. For example, a later round may learn "the lane was empty
+ * when `arrived` was 10", and then raises `taken` to 10. */
 void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken);
 /* Corrects the totals so that their difference is `count`, after the whole base lane was read. */
 void jobq__group_recount(jobq__group_state *group, int64_t count);
+
+/* ---- damaged records ------------------------------------------------------------------------- */
 
 /* Rebuilds the state of a group, or of the queue if group.p is NULL, if it cannot be decoded. The
  * queue's counts become the sums of its groups. A group forgets its admitted jobs, and assumes that
  * it has blocked ones. Both forget the recent starts that count towards a rate limit. */
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group);
 
-/* Returns the group's name in the key of its state or of its rule. */
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* Returns the group's name in a GROUP key, or in the key of the group's configured limit. */
 jobq_slice jobq__key_group(jobq_slice key);
 
-/* Returns the range of the `limit` runnable groups with the earliest turns. */
+/* Returns the range to read for the `limit` RUNNABLE keys with the lowest turns. */
 jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit);
+/* Builds a group's RUNNABLE key. */
 jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group);
-/* Returns the group's name in a key of that range. */
+/* Returns the group's name in a RUNNABLE key. */
 jobq_slice jobq__runnable_key_group(jobq_slice key);
 
 #endif

@@ -18,31 +18,32 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Middleware\StackMiddleware;
 
 /**
- * Keeps the suspension of one handler from affecting the middleware and the other handlers of its message.
+ * Lets one handler of a message pause without affecting the middleware and the message's other handlers.
  *
- * A step that has to wait, such as Steps::sleep(), suspends its handler: it unwinds the stack like an exception, but
- * skips catch blocks, in which middleware restores its state. This middleware comes right before handle_message, calls
- * it once for each handler (see HandlerTracker), and turns a suspension into a normal return.
+ * With the service Steps, a handler can charge a card, sleep for a day and then ship an order. Steps::sleep()
+ * "suspends" the handler: it unwinds the stack like an exception, but skips catch blocks, in which middleware restores
+ * its state. This middleware therefore comes right before handle_message, and turns a suspension into a normal return.
  *
- * A handler gives up when it calls Steps::fail() or does not catch the failure of a step. This class then starts its
- * undos, the functions that reverse its steps.
+ * A step can have an "undo", such as a refund. This class starts the undos if the handler gives up, which means that it
+ * calls Steps::fail() or does not catch the failure of a step.
+ *
+ * The handlers run in one of two ways:
+ *
+ * - If a worker has received the message as a job, callHandlersOneByOne() calls them.
+ * - Any other message, as on sync://, has no job and cannot be suspended. callRemainingStack() calls its handlers.
  *
  * @internal
  */
 final class SuspensionBoundary implements MiddlewareInterface
 {
-    /**
-     * @param StepMiddleware $current the state that this class shares with the service Steps. Its `envelope` is the
-     *     message that the worker has received. `innermost` is the message being handled now, which differs during a
-     *     nested dispatch. `inPlace` runs the steps of `innermost` if that message has no job to store them.
-     */
+    /** @param StepMiddleware $current holds the state that tells the service Steps which message is being handled */
     public function __construct(private readonly StepMiddleware $current) {}
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
         // A handler may dispatch another message synchronously, so the state of the outer message is restored below.
-        $outer = $this->current->innermost;
+        $outerEnvelope = $this->current->innermost;
         $this->current->innermost = $envelope;
         $outerSteps = $this->current->inPlace;
         $this->current->inPlace = null;
@@ -50,17 +51,20 @@ final class SuspensionBoundary implements MiddlewareInterface
             if ($stamp && $this->isDispatchByWorker($stamp)) {
                 // This takes handle_message off the stack, so the handlers are not called a second time below.
                 $handleMessage = $stack->next();
-                $envelope = self::callHandlers($envelope, $handleMessage, $stamp);
+                $envelope = self::callHandlersOneByOne($envelope, $handleMessage, $stamp);
             }
 
             return $this->callRemainingStack($envelope, $stack);
         } finally {
-            $this->current->innermost = $outer;
+            $this->current->innermost = $outerEnvelope;
             $this->current->inPlace = $outerSteps;
         }
     }
 
-    /** Returns false for a nested dispatch, even if a running handler dispatches its own envelope again. */
+    /**
+     * Whether this is the dispatch of the message that the worker has received ($current->envelope). It is false for a
+     * dispatch from inside a handler, even if the handler dispatches its own envelope again.
+     */
     private function isDispatchByWorker(JobStamp $stamp): bool
     {
         $isHandlerRunning = $stamp->handler !== null;
@@ -69,17 +73,18 @@ final class SuspensionBoundary implements MiddlewareInterface
     }
 
     /**
-     * Calls the rest of the stack. For a message without a job, as on sync://, that includes its handlers. Their steps
-     * run directly (`inPlace`) and cannot suspend, so if a handler gives up, its undos run here at once.
+     * Calls the rest of the stack. For a message without a job, that includes its handlers. Their steps are then kept
+     * only in memory, in an object that the first step creates. No later run could undo them, so if a handler gives up,
+     * its undos run here at once.
      */
     private function callRemainingStack(Envelope $envelope, StackInterface $stack): Envelope
     {
         try {
             $result = $stack->next()->handle($envelope, $stack);
             // Steps::fail() takes effect even if the handler has caught its exception.
-            $caught = $this->current->inPlace?->failedWith;
+            $explicitFailure = $this->current->inPlace?->failedWith;
 
-            return $caught ? throw new HandlerFailedException($envelope, [$caught]) : $result;
+            return $explicitFailure ? throw new HandlerFailedException($envelope, [$explicitFailure]) : $result;
         } catch (HandlerFailedException $e) {
             $steps = $this->current->inPlace;
             if ($steps && ($steps->failedWith || $e->getWrappedExceptions(StepException::class))) {
@@ -93,12 +98,11 @@ final class SuspensionBoundary implements MiddlewareInterface
     /**
      * Calls each handler until it returns, throws or is suspended. Returns the envelope with their HandledStamps.
      *
-     * Only one handler of a message may use steps. While it runs, the stamp gets its name in `stepHandler`, and the
-     * exception of Steps::fail(), if it calls that method, in `failedWith`.
+     * Only one handler of a message may use steps. Its first step puts the handler's name into $stamp->stepHandler.
      *
      * @throws HandlerFailedException with the errors of all handlers, as handle_message would
      */
-    private static function callHandlers(
+    private static function callHandlersOneByOne(
         Envelope $envelope,
         MiddlewareInterface $handleMessage,
         JobStamp $stamp,
@@ -110,6 +114,7 @@ final class SuspensionBoundary implements MiddlewareInterface
             $stamp->takesOneHandler = true;
             try {
                 if ($stamp->job) {
+                    // With an empty stack, handle_message returns here instead of calling the next middleware.
                     $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
                     $envelope = JobInternals::untilSuspended($stamp->job, $handle) ?? $envelope; // null if suspended
                 }
@@ -161,6 +166,7 @@ final class SuspensionBoundary implements MiddlewareInterface
         if (!$error || !$hasGivenUp) {
             return $errors;
         }
+        // If there is nothing to undo, the job is not suspended, and the error is put back as the first one.
         unset($errors[$handler]);
         $isSuspended = $stamp->job && JobInternals::suspendToUndo($stamp->job, $cause ?? $error);
 

@@ -4,18 +4,16 @@
  * flow's state is in queue B, B must receive the event "job done" exactly once. However, a commit
  * can change only one queue.
  *
- * The sender packs its events into messages, numbers them per destination, and stores them in its
- * own commit. ../round.c then appends them to the destination's journal (its event log), possibly
- * more than once. The destination ignores the numbers that it has seen. These keys are used:
+ * Each queue has a key-value map, and a journal: an event log that a worker processes in
+ * transactions called "rounds". The event travels as follows:
  *
- *     OUTBOX, destination, NUL, number   a message; ../round.c deletes it after delivery
- *     LAST_SENT, destination             a counter with the last number that was assigned
- *     LAST_RECEIVED, source              a counter with the last number that arrived
+ * 1. A round of A packs its events for B into a message with the next number, say 7. It commits the
+ *    message under the key (OUTBOX, B, 7), and sets the counter (LAST_SENT, B) to 7.
+ * 2. ../round.c appends the message to B's journal, and then deletes the OUTBOX key. After a crash
+ *    between the two, a later round appends the message again.
+ * 3. A round of B notes 7 in its counter (LAST_RECEIVED, A), and so ignores a second copy.
  *
- * A "round" is one transaction in which a worker processes a queue's journal. A transaction keeps
- * its first error, so the calls here need no checks. Values are built in its one scratch buffer:
- * jobq__txn_encoder empties the buffer, jobq__txn_encoded returns a copy of the contents, and
- * jobq__txn_sealed returns a copy with a checksum.
+ * A transaction keeps its first error, so the jobq__txn_* calls here need no checks.
  */
 #include "orchestration/coordinator/txn/outbox.h"
 
@@ -23,18 +21,18 @@
 
 #include "util/error.h"
 
-enum { STORED_LIMIT = 500 /* messages that one round reads */, RETRY_MS = 500 };
+enum { MAX_KEYS_PER_READ = 500, RETRY_MS = 500 };
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
-enum { NUMBER_SIZE = 8, MAX_MISSING = 500 };
+enum { NUMBER_SIZE = 8 /* bytes of an encoded number */, MAX_LISTED = 500 };
 
-/* The value of a LAST_SENT or LAST_RECEIVED key. A sender skips no numbers, so LAST_SENT never has
- * lost or missing ones. */
+/* The value of a LAST_SENT or LAST_RECEIVED key. LAST_SENT uses only `last`. A receiver also tracks
+ * gaps: after the messages 1, 2 and 5, `last` is 5, and 3 and 4 are missing. */
 typedef struct {
-    int64_t last;       /* the highest message number so far */
-    int64_t lost;       /* how many numbers were skipped and have not arrived since */
-    jobq_slice missing; /* up to MAX_MISSING of those numbers, encoded */
+    int64_t last;            /* the highest message number so far */
+    int64_t missing_count;   /* how many numbers were skipped and have not arrived since */
+    jobq_slice missing_list; /* up to MAX_LISTED of those numbers, encoded */
 } counter;
 
 static bool decode_counter(jobq_slice value, counter *out)
@@ -42,12 +40,13 @@ static bool decode_counter(jobq_slice value, counter *out)
     jobq__decoder in = jobq__record_open(value);
 
     out->last = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
-    out->lost = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
-    out->missing = jobq__decode_rest(&in);
+    out->missing_count = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    out->missing_list = jobq__decode_rest(&in);
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
 }
 
-/* Returns zeros if the key does not exist. Fails the transaction if the counter is unreadable. */
+/* Returns zeros if the key does not exist. Fails the transaction if the counter is unreadable. The
+ * error names the other queue, which follows the key's first byte. */
 static counter get_counter(jobq__txn *txn, jobq_slice key)
 {
     counter found;
@@ -59,39 +58,42 @@ static counter get_counter(jobq__txn *txn, jobq_slice key)
     return found;
 }
 
+/* Like all values here, the counter is built in the transaction's scratch buffer. jobq__txn_encoder
+ * empties that buffer, and jobq__txn_sealed returns a copy with a checksum. */
 static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
 
     jobq__encode_int(out, value.last);
-    jobq__encode_int(out, value.lost);
-    if (value.missing.n > 0)
-        jobq__buf_add(out, value.missing.p, value.missing.n);
+    jobq__encode_int(out, value.missing_count);
+    if (value.missing_list.n > 0)
+        jobq__buf_add(out, value.missing_list.p, value.missing_list.n);
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 static bool is_missing(const counter *received, int64_t number)
 {
-    for (jobq__decoder in = jobq__decoder_of(received->missing); in.n >= NUMBER_SIZE;)
+    for (jobq__decoder in = jobq__decoder_of(received->missing_list); in.n >= NUMBER_SIZE;)
         if (jobq__decode_int(&in) == number)
             return true;
     return false;
 }
 
-/* Returns the list of the numbers that are missing once `number` has arrived. */
+/* Returns the new missing_list once `number` has arrived: the old list without `number`, followed
+ * by any numbers between received->last and `number`. */
 static jobq_slice missing_after_arrival(jobq__txn *txn, const counter *received, int64_t number)
 {
     jobq__buf *missing = jobq__txn_encoder(txn);
 
-    for (jobq__decoder in = jobq__decoder_of(received->missing); in.n >= NUMBER_SIZE;) {
+    for (jobq__decoder in = jobq__decoder_of(received->missing_list); in.n >= NUMBER_SIZE;) {
         const int64_t skipped_earlier = jobq__decode_int(&in);
 
         if (skipped_earlier != number)
             jobq__encode_int(missing, skipped_earlier);
     }
 
-    for (int64_t n = received->last + 1; n < number && n <= received->last + MAX_MISSING; n++)
-        if (missing->n / NUMBER_SIZE < MAX_MISSING)
+    for (int64_t n = received->last + 1; n < number && n <= received->last + MAX_LISTED; n++)
+        if (missing->n / NUMBER_SIZE < MAX_LISTED)
             jobq__encode_int(missing, n);
     return jobq__txn_encoded(txn);
 }
@@ -105,14 +107,14 @@ static bool mark_received_if_new(jobq__txn *txn, counter *received, int64_t numb
 {
     const bool was_missing = is_missing(received, number);
 
-    received->missing = missing_after_arrival(txn, received, number);
+    received->missing_list = missing_after_arrival(txn, received, number);
     if (number > received->last) {
-        received->lost += number - received->last - 1;
+        received->missing_count += number - received->last - 1;
         received->last = number;
         return true;
     }
-    if (was_missing && received->lost > 0)
-        received->lost--;
+    if (was_missing && received->missing_count > 0)
+        received->missing_count--;
     return was_missing;
 }
 
@@ -134,7 +136,7 @@ static jobq_slice drain_into_message(jobq__txn *txn, jobq__event_list *list, job
 
     if (list->events.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
-    jobq__buf_addc(out, JOBQ__OWNER_FLOWS);
+    jobq__buf_addc(out, JOBQ__OWNER_FLOWS); /* says which module the message is for */
     jobq__encode_bytes(out, source);
     jobq__encode_int(out, number);
     jobq__encode_int(out, txn->now_ms);
@@ -169,8 +171,8 @@ static message message_of(const jobq_journal_entry *entry)
                                                : (message){0};
 }
 
-/* A message for the transaction's own queue is appended by the commit itself. It cannot be
- * duplicated, so it needs neither a source nor a number. */
+/* Sends the events to the transaction's own queue, which needs no outbox: the commit itself appends
+ * the message to the journal. It cannot be duplicated, so it has no source or number. */
 void jobq__event_list_append(jobq__event_list *list, jobq__txn *txn)
 {
     if (list->count > 0)
@@ -184,6 +186,7 @@ size_t jobq__message_event_count(const jobq_journal_entry *entry)
     return (size_t)message_of(entry).count;
 }
 
+/* Adds the counter that jobq__message_receive will need to the transaction's next read. */
 void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     const message decoded = message_of(entry);
@@ -201,7 +204,7 @@ jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry
 
     if (decoded.is_unreadable)
         jobq__txn_fail_input(txn); /* the round keeps the message for a later retry */
-    if (!decoded.source.p)
+    if (!decoded.source.p)         /* not from another queue, so it cannot be a duplicate */
         return decoded.events;
     key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source);
     received = get_counter(txn, key);
@@ -213,6 +216,7 @@ jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
+/* A queue to which this round sends, and the events for it that are not in a message yet. */
 typedef struct jobq__outbox_destination {
     struct jobq__outbox_destination *next;
     jobq_slice queue, last_sent_key;
@@ -222,10 +226,11 @@ typedef struct jobq__outbox_destination {
 static jobq_kv_range range_of_kind(jobq__txn *txn, jobq__key_kind kind)
 {
     return jobq__txn_prefix_range(txn, jobq__txn_key(txn, kind, jobq__slice(NULL, 0)),
-                                  STORED_LIMIT);
+                                  MAX_KEYS_PER_READ);
 }
 
-/* The transaction's next read fills outbox->stored with the messages of earlier rounds. */
+/* Starts a round's outbox. The transaction's next read fills outbox->stored with the messages that
+ * earlier rounds have left undelivered. */
 void jobq__outbox_init(jobq__outbox *outbox, jobq__txn *txn)
 {
     *outbox = (jobq__outbox){.txn = txn, .stored = range_of_kind(txn, JOBQ__KEY_OUTBOX)};
@@ -290,6 +295,7 @@ jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue)
     return &to->list.events;
 }
 
+/* Packs the remaining events into messages. A round calls this once, after its last event. */
 void jobq__outbox_store(jobq__outbox *outbox)
 {
     for (destination *to = outbox->destinations; to; to = to->next)
@@ -318,7 +324,8 @@ jobq_slice jobq__outbox_destination_of(jobq_slice key)
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */
 
-/* Counts the queue's lost incoming messages, and finds the age of its oldest undelivered one. */
+/* For `jobqueue doctor`: counts the queue's missing incoming messages, and finds the age of its
+ * oldest undelivered outgoing one. */
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out)
 {
     jobq__txn txn;
@@ -336,7 +343,7 @@ int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_heal
         counter from_source;
 
         if (decode_counter(received.items[i].value, &from_source))
-            out->lost += from_source.lost;
+            out->lost += from_source.missing_count;
     }
     for (size_t i = 0; i < stored.count; i++) {
         const message decoded = decode_message(jobq__record_open(stored.items[i].value));
