@@ -21,7 +21,7 @@ use JobQueue\UndoFailed;
 class InPlaceSteps
 {
     /** Symfony's adapter sets this if the job fails itself on purpose. step() then throws it instead of StepFailed. */
-    public ?\Throwable $failedWith = null;
+    public ?\Throwable $explicitFailure = null;
 
     /** @var list<array{\Closure, Step}> the pending undos and their arguments, oldest first */
     private array $undos = [];
@@ -37,7 +37,7 @@ class InPlaceSteps
                 $this->runUndo($undo, new Step($name, key: $step->key));
             }
 
-            throw $this->failedWith ?? new StepFailed($name, $e);
+            throw $this->explicitFailure ?? new StepFailed($name, $e);
         }
         if ($undo) {
             $this->undos[] = [$undo, new Step($name, key: $step->key, result: $result)];

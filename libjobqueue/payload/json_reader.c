@@ -35,7 +35,7 @@ static uint32_t take_container_length(jobq_reader *reader)
 {
     uint32_t count;
 
-    memcpy(&count, reader->counts.p + reader->bracket++ * sizeof(count), sizeof(count));
+    memcpy(&count, reader->counts.p + reader->next_container++ * sizeof(count), sizeof(count));
     return count;
 }
 

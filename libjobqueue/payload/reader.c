@@ -74,7 +74,7 @@ void jobq_reader_open(jobq_reader *reader, int format, const void *p, size_t n)
     jobq__keys_reset(&reader->keys);
     reader->p = p ? p : "";
     reader->n = n;
-    reader->at = reader->bracket = reader->error_offset = 0;
+    reader->at = reader->next_container = reader->error_offset = 0;
     reader->format = format;
     reader->depth = reader->code = 0;
     reader->begun = false;
@@ -162,7 +162,7 @@ int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t val
     frame->left = values;
     frame->kind = (uint8_t)kind;
     frame->begun = false;
-    frame->decoded_keys = reader->decoded_keys.n;
+    frame->decoded_keys_start = reader->decoded_keys.n;
     jobq__keys_begin(&reader->keys, &frame->keys);
     return 0;
 }
@@ -172,7 +172,7 @@ void jobq__reader_leave(jobq_reader *reader)
     jobq__frame *frame = &reader->frames[--reader->depth];
 
     jobq__keys_end(&reader->keys, &frame->keys);
-    reader->decoded_keys.n = frame->decoded_keys;
+    reader->decoded_keys.n = frame->decoded_keys_start;
 }
 
 /* Adds a key to the innermost map, and fails if it is a duplicate or has the wrong type. The text

@@ -26,7 +26,7 @@ typedef struct {
     uint64_t left;       /* remaining values and keys; in a map, even means a key is next */
     jobq__map_keys keys; /* this map's part of jobq_reader.keys */
     /* Where this map's part of jobq_reader.decoded_keys starts. */
-    size_t decoded_keys;
+    size_t decoded_keys_start;
     uint8_t kind; /* JOBQ__FRAME_* */
     bool begun;   /* JSON: a value has been read, so a separator comes first */
 } jobq__frame;
@@ -51,7 +51,7 @@ struct jobq_reader {
     jobq__buf scratch;      /* JSON: the current string, if it had escapes */
     jobq__buf decoded_keys; /* JSON: unescaped keys of the open maps */
     jobq__buf counts;       /* JSON: uint32_t length of each container, in input order */
-    size_t bracket;         /* JSON: the index in `counts` of the next container */
+    size_t next_container;  /* JSON: the index in `counts` of the next container */
 
     jobq__keys keys; /* the keys seen in the open maps, to detect duplicates */
     jobq__frame frames[JOBQ_MAX_DEPTH + 1];

@@ -80,7 +80,7 @@ final class Job extends Base implements JobContract
      * @internal True while this object stands for the job's previous attempt. If that attempt was killed before Laravel
      *     saw its timeout, jobqueue:work runs Laravel's timeout handling at the start of the next one.
      */
-    public bool $previousAttempt = false;
+    public bool $standsForPreviousAttempt = false;
 
     /**
      * @internal The exception of this attempt. When Laravel releases the job for a retry, the store records it as a
@@ -98,7 +98,7 @@ final class Job extends Base implements JobContract
      * @internal Set while a half-finished job with steps passes through its middleware, until handle() starts. It shows
      *     that a release() or delete() comes from a middleware and not from the job.
      */
-    public ?ResumedJobPipeline $pipeline = null;
+    public ?ResumedJobPipeline $middlewareInProgress = null;
 
     // ---- State of this run ------------------------------------------------------------------------------------------
 
@@ -559,7 +559,7 @@ final class Job extends Base implements JobContract
     public function release($delay = 0, ...$arguments)
     {
         // A middleware such as RateLimited is releasing a half-finished job. That must not use up its attempts.
-        if ($this->pipeline?->mayPostpone()) {
+        if ($this->middlewareInProgress?->mayPostpone()) {
             $this->postpone($this->secondsUntil($delay));
 
             return;
@@ -649,7 +649,7 @@ final class Job extends Base implements JobContract
             return;
         }
         // If Laravel has refused the job as "attempted too many times", add what went wrong.
-        if ($info && $this->isCausedByEarlierAttempt($this->finalError) && !$this->previousAttempt) {
+        if ($info && $this->isCausedByEarlierAttempt($this->finalError) && !$this->standsForPreviousAttempt) {
             self::addLastError($this->finalError, $info);
         }
         $this->callLaravelFail($e, $arguments);
@@ -721,7 +721,7 @@ final class Job extends Base implements JobContract
     public function delete(...$arguments)
     {
         // A middleware must not delete a half-finished job. ResumedJobPipeline postpones or fails the job instead.
-        if ($this->isSuspended() || ($this->pipeline && !$this->failed)) {
+        if ($this->isSuspended() || ($this->middlewareInProgress && !$this->failed)) {
             return;
         }
         if ($this->running && !$this->failed) {
@@ -768,7 +768,7 @@ final class Job extends Base implements JobContract
      */
     public function maxTries(...$arguments)
     {
-        return !$this->fired && !$this->previousAttempt && $this->native->isUndoing()
+        return !$this->fired && !$this->standsForPreviousAttempt && $this->native->isUndoing()
             ? 0
             : parent::maxTries(...$arguments);
     }
@@ -879,7 +879,7 @@ final class Job extends Base implements JobContract
     /** Unlike the store, Laravel counts a release as an attempt. */
     public function attempts(...$arguments): int
     {
-        return $this->native->attempt + $this->native->releases - (int) $this->previousAttempt;
+        return $this->native->attempt + $this->native->releases - (int) $this->standsForPreviousAttempt;
     }
 
     public function getJobId(...$arguments): string
@@ -1074,7 +1074,7 @@ final class Job extends Base implements JobContract
     private function isCausedByEarlierAttempt(?\Throwable $error): bool
     {
         return $error instanceof TimeoutExceededException
-            ? $this->previousAttempt
+            ? $this->standsForPreviousAttempt
             : $error instanceof MaxAttemptsExceededException && !$this->fired;
     }
 

@@ -512,10 +512,10 @@ final class PoolWorker extends Worker
     private function replayTimeout(Job $job): void
     {
         $this->interruptibleJob = null; // Makes kill() do nothing.
-        $job->previousAttempt = true; // Makes attempts() return the number of the attempt that timed out.
+        $job->standsForPreviousAttempt = true; // Makes attempts() return the number of the attempt that timed out.
         rescue(fn() => $this->runTimeoutHandler($job));
         $this->interruptibleJob = $job;
-        $job->previousAttempt = false;
+        $job->standsForPreviousAttempt = false;
     }
 
     // ---- In a child: reporting what the pool has detected -----------------------------------------------------------

@@ -70,10 +70,10 @@ final class ResumedJobPipeline
             $this->middleware,
         );
         // Until handle() starts, this tells the job that a release() or delete() comes from a middleware.
-        $this->job->pipeline = $this;
+        $this->job->middlewareInProgress = $this;
         try {
             return self::send($this->command, $pipes, function ($command) use ($handle) {
-                $this->job->pipeline = null;
+                $this->job->middlewareInProgress = null;
                 if (!$this->hasBypassed) {
                     Cache::forget($this->postponedSinceKey);
                 }
@@ -81,7 +81,7 @@ final class ResumedJobPipeline
                 return $handle($command);
             });
         } finally {
-            $this->job->pipeline = null;
+            $this->job->middlewareInProgress = null;
         }
     }
 

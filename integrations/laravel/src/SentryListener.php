@@ -48,7 +48,7 @@ final class SentryListener
         // In two cases the worker throws the timeout, so the exception handler reports it: if timeouts do not kill the
         // process, and if a later worker finds that the previous attempt timed out and fails the job for it.
         $processSurvives = !(Worker::$killOnTimeout ?? true);
-        $failsAtNextDelivery = $job->previousAttempt && $job->hasFailed();
+        $failsAtNextDelivery = $job->standsForPreviousAttempt && $job->hasFailed();
         if (!$processSurvives && !$failsAtNextDelivery) {
             \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));
         }

@@ -14,7 +14,8 @@ use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
  * A timeout, exit() or a crash ends the process before Messenger can record a failure. The next delivery fails here
  * instead of being handled, so that Messenger's retry strategy, failure transport and listeners apply.
  *
- * Transport::receive() finds such an attempt in the job's history, and puts its error into JobStamp::$abort.
+ * Transport::receive() finds such an attempt in the job's history, and puts its error into
+ * JobStamp::$previousAttemptError.
  *
  * @internal
  */
@@ -22,7 +23,9 @@ final class AbortMiddleware implements MiddlewareInterface
 {
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
-        $abort = $envelope->last(ConsumedByWorkerStamp::class) ? $envelope->last(JobStamp::class)?->abort : null;
+        $abort = $envelope->last(ConsumedByWorkerStamp::class)
+            ? $envelope->last(JobStamp::class)?->previousAttemptError
+            : null;
         if ($abort) {
             throw $abort;
         }

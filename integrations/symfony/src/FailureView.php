@@ -29,8 +29,8 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * - This transport has a failure_transport of its own. Workers are then meant to consume it, and they cannot receive
  *   dead jobs.
  *
- * An envelope's JobStamp tells its state: `dead` means that it was loaded from a dead job, and `failure` means that it
- * has just failed for good, so that ack() will keep the job instead of deleting it.
+ * An envelope's JobStamp tells its state: `dead` means that it was loaded from a dead job, and `deadJobError` means
+ * that it has just failed for good, so that ack() will keep the job instead of deleting it.
  *
  * @internal
  */
@@ -70,7 +70,7 @@ final class FailureView implements
             $this->visit($stamp);
         }
 
-        $staysAsDeadJob = $stamp?->dead || $stamp?->failure;
+        $staysAsDeadJob = $stamp?->dead || $stamp?->deadJobError;
 
         return $staysAsDeadJob ? $envelope : $this->own->send($envelope);
     }
@@ -93,7 +93,7 @@ final class FailureView implements
         $stamp = Transport::stampOf($envelope);
         $stamp->transport->ack($envelope);
         // A message that has failed again is kept, and must not be offered for another retry by the same command.
-        if ($stamp->failure) {
+        if ($stamp->deadJobError) {
             $this->visit($stamp);
         }
     }

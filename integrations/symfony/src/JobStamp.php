@@ -28,22 +28,22 @@ final class JobStamp implements NonSendableStampInterface
      * @internal set after a permanent failure if the job must stay in the store as a "dead" job, to be inspected and
      *     retried. ack() and reject() then store this error instead of deleting the job.
      */
-    public ?\Throwable $failure = null;
+    public ?\Throwable $deadJobError = null;
 
     /** @internal the error of this attempt, whether or not a retry follows; null if it has not failed */
-    public ?\Throwable $error = null;
+    public ?\Throwable $attemptError = null;
 
     /**
      * @internal the attempt's error, but only while Messenger's retry listener runs. That listener retries by sending
      *     the envelope again, and this tells Transport::send() to reuse the job instead of creating a new one.
      */
-    public ?\Throwable $retrying = null;
+    public ?\Throwable $errorBeingRetried = null;
 
     /**
      * @internal the timeout or crash that ended the previous attempt before Messenger could see a failure.
      *     AbortMiddleware throws it instead of calling the handlers, so that Messenger's retry strategy applies.
      */
-    public ?\Throwable $abort = null;
+    public ?\Throwable $previousAttemptError = null;
 
     // ---- The handlers, which SuspensionBoundary calls one at a time -------------------------------------------------
 
@@ -71,7 +71,7 @@ final class JobStamp implements NonSendableStampInterface
     public bool $hasUndos = false;
 
     /** @internal what Steps::fail() has thrown. It is kept so that the job fails even if the handler catches it. */
-    public ?\Throwable $failedWith = null;
+    public ?\Throwable $explicitFailure = null;
 
     /** @internal whether this run has finished the undos of a cancelled job, which the store does not show yet */
     public bool $endsCancelled = false;

@@ -25,8 +25,8 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  * instead, with its id and history. These listeners run around Messenger's own, and note on the JobStamp what the
  * Transport has to do:
  *
- * - `retrying`: send() returns the job to its queue instead of creating a new one.
- * - `failure`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
+ * - `errorBeingRetried`: send() returns the job to its queue instead of creating a new one.
+ * - `deadJobError`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
  *
  * A stamp is `settled` once the outcome is decided, so that the Transport has nothing left to do.
  *
@@ -88,8 +88,8 @@ final class OutcomeListener implements EventSubscriberInterface
         if (!$stamp || $stamp->settled) {
             return;
         }
-        $stamp->error = $event->getThrowable();
-        $stamp->retrying = $stamp->error; // until afterRetry()
+        $stamp->attemptError = $event->getThrowable();
+        $stamp->errorBeingRetried = $stamp->attemptError; // until afterRetry()
         $this->resetRetryCountAfterStep($event, $stamp);
         $this->saveSucceededHandlers($event, $stamp);
     }
@@ -99,7 +99,7 @@ final class OutcomeListener implements EventSubscriberInterface
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($stamp) {
-            $stamp->retrying = null;
+            $stamp->errorBeingRetried = null;
         }
     }
 
@@ -112,10 +112,10 @@ final class OutcomeListener implements EventSubscriberInterface
         }
         if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
             // No failure transport takes a copy, so the dead job is the only record.
-            $stamp->failure = $event->getThrowable();
+            $stamp->deadJobError = $event->getThrowable();
         } elseif ($stamp->endsCancelled || $stamp->transport->isCancelled($stamp->id)) {
             // A cancelled message must not run again from the failure transport, so it only becomes a dead job.
-            $stamp->failure = $event->getThrowable();
+            $stamp->deadJobError = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
         } else {
@@ -123,7 +123,7 @@ final class OutcomeListener implements EventSubscriberInterface
             // The copy normally replaces the job. But it cannot hold saved steps or the link to a parent job, so a job
             // that has those stays too, and the copy refers to it.
             if ($stamp->transport->mustKeep($stamp)) {
-                $stamp->failure = $event->getThrowable();
+                $stamp->deadJobError = $event->getThrowable();
                 $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
             }
         }

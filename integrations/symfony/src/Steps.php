@@ -53,7 +53,7 @@ final class Steps
     /**
      * @internal
      * @param StepMiddleware $current knows what is being handled: `envelope` is the worker's message from a jobqueue
-     *     transport, and `innermost` the one whose handler is running, which differs during a nested dispatch
+     *     transport, and `innermostEnvelope` the one whose handler is running, which differs during a nested dispatch
      * @param \WeakMap<object, \stdClass> $inPlaceJobs by message, what job() returns when steps run in place
      */
     public function __construct(
@@ -76,7 +76,7 @@ final class Steps
     public function job(): object
     {
         if ($this->isDevelopment && $this->runsInPlace()) {
-            $message = $this->current->innermost?->getMessage() ?? $this;
+            $message = $this->current->innermostEnvelope?->getMessage() ?? $this;
 
             // @phpstan-ignore return.type (only the extension can create a Job)
             return $this->inPlaceJobs[$message] ??= (object) ['id' => bin2hex(random_bytes(16))];
@@ -166,11 +166,11 @@ final class Steps
         // The exception is remembered, so that it can be thrown again if the handler catches it and goes on.
         $runState = $this->runsInPlace() ? $this->inPlaceSteps() : $this->jobStamp();
 
-        $runState->failedWith ??= is_string($reason)
+        $runState->explicitFailure ??= is_string($reason)
             ? new UnrecoverableMessageHandlingException($reason)
             : new UnrecoverableMessageHandlingException($reason->getMessage(), (int) $reason->getCode(), $reason);
 
-        throw $runState->failedWith;
+        throw $runState->explicitFailure;
     }
 
     // ---- waiting ----------------------------------------------------------------------------------------------------
@@ -401,7 +401,7 @@ final class Steps
             } catch (\Throwable $e) {
                 // After fail(), the step must not be retried. This null is never stored as its result, because
                 // StepMiddleware throws the exception of fail() again before that.
-                if ($this->jobStamp()->failedWith) {
+                if ($this->jobStamp()->explicitFailure) {
                     return null;
                 }
 
@@ -420,9 +420,11 @@ final class Steps
      */
     private function inPlaceSteps(): InPlaceSteps
     {
-        $steps = $this->current->innermost ? ($this->current->inPlace ??= new InPlaceSteps()) : new InPlaceSteps();
+        $steps = $this->current->innermostEnvelope
+            ? ($this->current->stepsWithoutJob ??= new InPlaceSteps())
+            : new InPlaceSteps();
 
-        return $steps->failedWith ? throw $steps->failedWith : $steps;
+        return $steps->explicitFailure ? throw $steps->explicitFailure : $steps;
     }
 
     /** Whether steps are simply called, because no worker can store them. */
@@ -433,7 +435,7 @@ final class Steps
             return true;
         }
         // If a handler dispatches a message synchronously, that inner message has no worker, even if the outer one has.
-        $envelope = $this->current->innermost ?? $this->current->envelope;
+        $envelope = $this->current->innermostEnvelope ?? $this->current->envelope;
 
         return !$envelope?->last(ConsumedByWorkerStamp::class);
     }
@@ -509,7 +511,7 @@ final class Steps
     /** Dispatches the child on its parent's bus, unless it names another one. */
     private function dispatchChild(Envelope $child): Envelope
     {
-        $bus = $child->last(BusNameStamp::class) ? null : $this->current->innermost?->last(BusNameStamp::class);
+        $bus = $child->last(BusNameStamp::class) ? null : $this->current->innermostEnvelope?->last(BusNameStamp::class);
 
         return $this->bus->dispatch($bus ? $child->with($bus) : $child);
     }

@@ -104,14 +104,14 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /**
      * Rolls back after Messenger has copied a failed message to the failure transport. If that transport is a Doctrine
      * table and a transaction was open, the rollback discards the copy, and the message would be lost. Setting
-     * JobStamp::$failure makes the jobqueue transport keep the original as a failed job instead of deleting it.
+     * JobStamp::$deadJobError makes the jobqueue transport keep the original as a failed job instead of deleting it.
      */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
         $rolledBack = $this->afterListeners($event);
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($rolledBack && $stamp && !$event->willRetry()) {
-            $stamp->failure = $event->getThrowable();
+            $stamp->deadJobError = $event->getThrowable();
         }
     }
 

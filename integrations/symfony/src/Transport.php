@@ -55,7 +55,8 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * This class reads the stamp to settle the job, that is, to store its outcome.
  *
  * Messenger cannot see an attempt fail if the process times out or crashes. After such an "abort", the next delivery
- * calls no handler. AbortMiddleware throws JobStamp::$abort instead, so that Messenger's retry strategy applies.
+ * calls no handler. AbortMiddleware throws JobStamp::$previousAttemptError instead, so that Messenger's retry strategy
+ * applies.
  *
  * A handler can use the service Steps to store the results of its parts (steps) with the job, to register functions
  * that reverse them (undos), and to send child messages and wait for their results. A child's job has a `flowId`.
@@ -127,8 +128,8 @@ final class Transport implements
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        // While Messenger's retry listener runs, `retrying` holds the error of the attempt.
-        if ($stamp?->retrying && $stamp->transport === $this && $stamp->job) {
+        // While Messenger's retry listener runs, `errorBeingRetried` holds the error of the attempt.
+        if ($stamp?->errorBeingRetried && $stamp->transport === $this && $stamp->job) {
             $this->retryJob($stamp, $stamp->job, $envelope);
 
             return $envelope;
@@ -146,7 +147,11 @@ final class Transport implements
         if (!$stamp->settled && !$usesSteps) {
             $this->reviseIfChanged($job, $envelope);
         }
-        $this->release($stamp, self::delaySeconds($envelope), $stamp->abort ?? self::causeOf($stamp->retrying));
+        $this->release(
+            $stamp,
+            self::delaySeconds($envelope),
+            $stamp->previousAttemptError ?? self::causeOf($stamp->errorBeingRetried),
+        );
     }
 
     /** Pushes a new job and returns its id. The copy of a received message inherits the context of $origin's job. */
@@ -330,7 +335,7 @@ final class Transport implements
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
         $stamp = $envelope->last(JobStamp::class);
         // A handler that uses steps must run again if it has called Steps::fail(), or if its undos may still be needed.
-        $unfinished = $stamp?->hasUndos || $stamp?->failedWith ? [(string) $stamp->stepHandler] : [];
+        $unfinished = $stamp?->hasUndos || $stamp?->explicitFailure ? [(string) $stamp->stepHandler] : [];
         $handlers = array_diff(self::succeededHandlers($envelope), $unfinished);
 
         return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') .
@@ -405,8 +410,8 @@ final class Transport implements
 
         // `fence` counts all deliveries of the job. A first delivery has no earlier attempts to look up.
         $info = $job->fence > 1 ? $this->info($job->id) : null;
-        $stamp->abort = $this->unreportedAbort($job, $info);
-        $envelope = self::withRetryStamps($envelope, $job, $info, $stamp->abort);
+        $stamp->previousAttemptError = $this->unreportedAbort($job, $info);
+        $envelope = self::withRetryStamps($envelope, $job, $info, $stamp->previousAttemptError);
 
         return self::withHandledStamps($envelope, $info->progress['note'] ?? '');
     }
@@ -481,13 +486,13 @@ final class Transport implements
     }
 
     /**
-     * Removes the message, or keeps it as a dead job if JobStamp::$failure is set. The stamp determines the outcome, so
-     * reject() does the same. An envelope from all() or find() is not reserved, and its stamp has no `job`.
+     * Removes the message, or keeps it as a dead job if JobStamp::$deadJobError is set. The stamp determines the
+     * outcome, so reject() does the same. An envelope from all() or find() is not reserved, and its stamp has no `job`.
      */
     public function ack(Envelope $envelope, mixed ...$arguments): void
     {
         $stamp = self::stampOf($envelope);
-        $failure = self::causeOf($stamp->failure);
+        $failure = self::causeOf($stamp->deadJobError);
         $this->settle($stamp, function () use ($stamp, $envelope, $failure): void {
             if ($stamp->job !== null) {
                 self::finishReserved($stamp, $stamp->job, $envelope, $failure);
@@ -509,7 +514,7 @@ final class Transport implements
             self::finishChild($stamp, $job, $envelope);
         } else {
             // A failed message can be deleted too, for example after it was copied to a failure transport.
-            $job->delete(self::causeOf($stamp->error));
+            $job->delete(self::causeOf($stamp->attemptError));
         }
     }
 
@@ -541,8 +546,8 @@ final class Transport implements
     {
         try {
             $stamp->result = $stamp->transport->stepValues()->pack(self::resultOf($envelope));
-            if ($stamp->error !== null) {
-                $job->fail(self::causeOf($stamp->error) ?? $stamp->error, undo: false);
+            if ($stamp->attemptError !== null) {
+                $job->fail(self::causeOf($stamp->attemptError) ?? $stamp->attemptError, undo: false);
             } elseif ($stamp->inPool) {
                 $job->delete(); // jobqueue:work stores $stamp->result itself.
             } else {
@@ -749,7 +754,7 @@ final class Transport implements
         $deadline = microtime(true) + ($stamp->job ? $this->redeliverTimeout : 0);
         while (!$stamp->settled) {
             try {
-                if ($stamp->abort && $stamp->error && $stamp->job) {
+                if ($stamp->previousAttemptError && $stamp->attemptError && $stamp->job) {
                     // This delivery has only reported an earlier attempt, so it must not count as another one.
                     JobInternals::markNotAttempted($stamp->job);
                 }

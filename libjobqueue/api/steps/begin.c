@@ -123,11 +123,11 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
             job, "the handler no longer gives it an undo; restore that, and retry the job");
     } else if (is_next_to_undo) {
         *begun_out = step;
-        jobq__step_show(step, step_out);
+        jobq__step_to_public(step, step_out);
         step_out->state = JOBQ_STEP_UNDO;
     } else if (jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
         *begun_out = step;
-        jobq__step_show(step, step_out); /* copies the stored outcome */
+        jobq__step_to_public(step, step_out); /* copies the stored outcome */
     } else {
         step_out->state = JOBQ_STEP_SKIPPED;
         /* If the run never reaches its undo, the job's error names the first skipped step. */

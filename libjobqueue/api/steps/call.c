@@ -681,7 +681,7 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
         return rc;
 
     failed = find_child(&call, JOBQ_STEP_FAILED);
-    jobq__step_show(call.step, step_out);
+    jobq__step_to_public(call.step, step_out);
     step_out->child_id = failed ? failed->child_id : NULL;
     return 0;
 }

@@ -51,7 +51,7 @@ static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step
 }
 
 /* Updates the binding's copy of the step. */
-void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out)
+void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out)
 {
     *step_out = jobq__step_of_record(&begun->record);
     step_out->handle = begun->handle;
@@ -163,7 +163,7 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
         return rc;
 
     jobq__steps_set_running(job, begun, /* is_running */ false);
-    jobq__step_show(begun, step);
+    jobq__step_to_public(begun, step);
     if (is_undo(begun)) /* a run performs only one undo */
         jobq__undo_end_run(job, begun, step);
     return 0;
@@ -264,7 +264,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
         begun->record.state = JOBQ_STEP_SUSPENDED;
     jobq__steps_suspend(job, will_retry ? record.due_at_ms : record.ended_at_ms, step_out);
     jobq__steps_set_running(job, begun, /* is_running */ false);
-    jobq__step_show(begun, step_out);
+    jobq__step_to_public(begun, step_out);
     if (is_undo(begun) && !will_retry)
         jobq__undo_end_run(job, begun, step_out);
     return 0;
@@ -376,7 +376,7 @@ int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf
     const int rc = start_try(job, begun, &policy, has_undo);
 
     if (rc == 0)
-        jobq__step_show(begun, step_out);
+        jobq__step_to_public(begun, step_out);
     return rc;
 }
 
@@ -396,7 +396,7 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
     if (rc < 0)
         return rc;
 
-    jobq__step_show(begun, step_out);
+    jobq__step_to_public(begun, step_out);
     /* Tell the binding to call the undo, and give it the result of the step that it reverses. */
     step_out->state = JOBQ_STEP_UNDO;
     if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)

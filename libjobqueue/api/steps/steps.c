@@ -364,7 +364,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
             return rc;
     }
 
-    jobq__step_show(begun, step_out); /* copies the record to *step_out */
+    jobq__step_to_public(begun, step_out); /* copies the record to *step_out */
     if (step_out->state == JOBQ_STEP_DONE)
         return find_taken_name(begun, &wait, index_out ? index_out : &unused_index);
     if (step_out->state == JOBQ_STEP_SUSPENDED)

@@ -385,7 +385,7 @@ static void examine_later(jobq__txn *txn, jobq_slice group)
 /* Starts a scan of all groups, which writes their missing keys. */
 static void restore_keys_later(admitter *self)
 {
-    self->queue.may_lack_keys = true;
+    self->queue.has_damaged_index = true;
     self->queue.scan_from = jobq__slice_text("");
     jobq__txn_wake_by(self->txn, self->txn->now_ms);
 }
@@ -585,7 +585,7 @@ static void repair_indexes(admitter *self)
     repair_runnable_index(self);
     for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
         repair_wait_list(self, list);
-    if (self->queue.may_lack_keys)
+    if (self->queue.has_damaged_index)
         forget_missing_keys(self);
 }
 

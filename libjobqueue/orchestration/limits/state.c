@@ -45,8 +45,8 @@ static bool decode_queue(jobq__txn *txn, jobq_slice value, jobq__queue_state *ou
     out->clock = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN); /* the turn that was served last */
     out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);   /* GROUP keys */
     out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT); /* RUNNABLE keys */
-    out->scan_from = jobq__decode_bytes(&in);    /* where a scan of all groups continues */
-    out->may_lack_keys = jobq__decode_byte(&in); /* the indexes were found damaged */
+    out->scan_from = jobq__decode_bytes(&in);        /* where a scan of all groups continues */
+    out->has_damaged_index = jobq__decode_byte(&in); /* the indexes were found damaged */
     out->has_default_group = jobq__decode_byte(&in);
     out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS); /* extra groups to read */
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
@@ -72,7 +72,7 @@ static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__encode_int(value, queue->active_groups);
     jobq__encode_int(value, queue->runnable_groups);
     jobq__encode_bytes(value, queue->scan_from);
-    jobq__buf_addc(value, (char)queue->may_lack_keys);
+    jobq__buf_addc(value, (char)queue->has_damaged_index);
     jobq__buf_addc(value, (char)queue->has_default_group);
     jobq__encode_int(value, queue->lookahead);
     jobq__buf_add(value, lanes.p, lanes.n);
@@ -310,10 +310,10 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* scan_from and may_lack_keys make the next rounds visit every group, which restores the wait
-     * lists. */
+    /* scan_from and has_damaged_index make the next rounds visit every group, which restores the
+     * wait lists. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
-                               .may_lack_keys = true,
+                               .has_damaged_index = true,
                                .lanes = {.txn = txn},
                                .usage = {.may_undercount = true}};
 

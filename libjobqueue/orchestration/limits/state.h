@@ -42,7 +42,7 @@ typedef struct {
     jobq_slice scan_from;
 
     /* Index entries may be missing, so rounds check the entries of the groups that they load. */
-    bool may_lack_keys;
+    bool has_damaged_index;
     /* NULL, or a description of the record that could not be decoded, for error messages. The state
      * must then not be used or saved. */
     const char *unreadable;

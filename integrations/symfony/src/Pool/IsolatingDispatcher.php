@@ -117,7 +117,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         }
 
         if ($stamp && $hasFailedForGood) {
-            $stamp->failure = $event->getThrowable(); // Makes the transport keep the message as a failed job.
+            $stamp->deadJobError = $event->getThrowable(); // Makes the transport keep the message as a failed job.
         } else {
             $this->keepForRedelivery($event, $e);
         }

@@ -55,10 +55,12 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     public ?string $step = null;
 
     /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
-    public ?Envelope $innermost = null;
+    public ?Envelope $innermostEnvelope = null;
 
-    /** Runs the steps of $innermost directly if no job can store them, as on sync://. Null until its first step. */
-    public ?InPlaceSteps $inPlace = null;
+    /**
+     * Runs the steps of $innermostEnvelope directly if no job can store them, as on sync://. Null until its first step.
+     */
+    public ?InPlaceSteps $stepsWithoutJob = null;
 
     public function __construct(
         private readonly Transports $transports,
@@ -215,9 +217,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     private function assertStepAllowed(string $step, array $transactionLevels): void
     {
         $stamp = $this->envelope?->last(JobStamp::class);
-        if ($stamp?->failedWith) {
+        if ($stamp?->explicitFailure) {
             // The handler has caught the exception of Steps::fail(), and tries to go on.
-            throw $stamp->failedWith;
+            throw $stamp->explicitFailure;
         }
         $openConnections = array_keys(
             array_filter(

@@ -43,10 +43,10 @@ final class SuspensionBoundary implements MiddlewareInterface
     {
         $stamp = $envelope->last(JobStamp::class);
         // A handler may dispatch another message synchronously, so the state of the outer message is restored below.
-        $outerEnvelope = $this->current->innermost;
-        $this->current->innermost = $envelope;
-        $outerSteps = $this->current->inPlace;
-        $this->current->inPlace = null;
+        $outerEnvelope = $this->current->innermostEnvelope;
+        $this->current->innermostEnvelope = $envelope;
+        $outerSteps = $this->current->stepsWithoutJob;
+        $this->current->stepsWithoutJob = null;
         try {
             if ($stamp && $this->isDispatchByWorker($stamp)) {
                 // This takes handle_message off the stack, so the handlers are not called a second time below.
@@ -56,8 +56,8 @@ final class SuspensionBoundary implements MiddlewareInterface
 
             return $this->callRemainingStack($envelope, $stack);
         } finally {
-            $this->current->innermost = $outerEnvelope;
-            $this->current->inPlace = $outerSteps;
+            $this->current->innermostEnvelope = $outerEnvelope;
+            $this->current->stepsWithoutJob = $outerSteps;
         }
     }
 
@@ -82,12 +82,12 @@ final class SuspensionBoundary implements MiddlewareInterface
         try {
             $result = $stack->next()->handle($envelope, $stack);
             // Steps::fail() takes effect even if the handler has caught its exception.
-            $explicitFailure = $this->current->inPlace?->failedWith;
+            $explicitFailure = $this->current->stepsWithoutJob?->explicitFailure;
 
             return $explicitFailure ? throw new HandlerFailedException($envelope, [$explicitFailure]) : $result;
         } catch (HandlerFailedException $e) {
-            $steps = $this->current->inPlace;
-            if ($steps && ($steps->failedWith || $e->getWrappedExceptions(StepException::class))) {
+            $steps = $this->current->stepsWithoutJob;
+            if ($steps && ($steps->explicitFailure || $e->getWrappedExceptions(StepException::class))) {
                 $steps->undo();
             }
 
@@ -125,7 +125,7 @@ final class SuspensionBoundary implements MiddlewareInterface
                 }
             }
             // A handler that calls Steps::fail() counts as the one that uses steps, even if it has run no step.
-            if ($stamp->failedWith) {
+            if ($stamp->explicitFailure) {
                 $stamp->stepHandler ??= $stamp->handler?->getName();
             }
             $stamp->handler = null;
@@ -159,10 +159,10 @@ final class SuspensionBoundary implements MiddlewareInterface
     private static function suspendIfGivenUp(JobStamp $stamp, array $errors): array
     {
         $handler = (string) $stamp->stepHandler;
-        $error = $stamp->failedWith ?? ($errors[$handler] ?? null);
+        $error = $stamp->explicitFailure ?? ($errors[$handler] ?? null);
         // preventFutileRetry() has wrapped the uncaught failure of a step.
         $cause = $error instanceof UnrecoverableMessageHandlingException ? $error->getPrevious() : null;
-        $hasGivenUp = $stamp->failedWith || $cause instanceof StepException;
+        $hasGivenUp = $stamp->explicitFailure || $cause instanceof StepException;
         if (!$error || !$hasGivenUp) {
             return $errors;
         }
