@@ -19,7 +19,7 @@
 #define JOBQ__DEFAULT_GROUP "\x01"
 
 /* Whether the group was named by the user, and is neither empty nor the internal one. */
-static inline bool jobq__group_is_visible(jobq_slice group)
+static inline bool jobq__group_is_user_defined(jobq_slice group)
 {
     return group.n > 0 && *(const char *)group.p != *JOBQ__DEFAULT_GROUP;
 }

@@ -29,7 +29,7 @@ const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
     [JOBQ_OUTCOME_THROTTLED] = JOBQ__COUNT_RELEASED,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_OUTCOME_STOPPED] = -1, /* the worker counts these itself, as drain_expired */
+    [JOBQ_OUTCOME_STOPPED] = -1, /* cut short by a shutdown, which the worker counts itself */
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
@@ -38,6 +38,8 @@ const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNSTARTED] = -1,
     [JOBQ_OUTCOME_SUSPENDED] = -1,
 };
+
+/* ---- creating -------------------------------------------------------------------------------- */
 
 static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
 {
@@ -48,9 +50,10 @@ static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
     if (!queue->conf)
         return jobq__error_nomem();
 
-    /* Without a DSN, jobq__store_new uses the configured default connection, and adds that
-     * connection's options to queue->conf. base_conf keeps only the caller's options, in case
-     * jobq_queue_select switches to another connection later. */
+    /* The configuration can define named "connections", as in Laravel: each is a DSN with options.
+     * Without a DSN, jobq__store_new uses the default one, and adds its options to queue->conf.
+     * base_conf keeps only the caller's options, in case jobq_queue_select chooses another
+     * later. */
     if (!dsn) {
         queue->base_conf = jobq__conf_copy(queue->conf);
         if (!queue->base_conf)
@@ -109,9 +112,11 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
     return 0;
 }
 
-/* Moves the contents of `replacement` into `queue`, so that the application's pointer leads to
- * another store. Consumes `replacement`, and returns a handle with the previous contents. */
-static jobq_queue *replace_contents(jobq_queue *queue, jobq_queue *replacement)
+/* ---- switching to another store -------------------------------------------------------------- */
+
+/* Swaps the contents of two handles, so that `queue`, the pointer that the application holds, leads
+ * to another store. Returns `replacement`, which now has the previous contents. */
+static jobq_queue *swap_contents(jobq_queue *queue, jobq_queue *replacement)
 {
     const jobq_queue previous = *queue;
 
@@ -120,7 +125,7 @@ static jobq_queue *replace_contents(jobq_queue *queue, jobq_queue *replacement)
     return replacement;
 }
 
-/* Switches the handle to an empty memory store, and keeps the original in queue->replaced. */
+/* Switches the handle to an empty memory store, and saves the original for switch_to_original. */
 static int switch_to_memory(jobq_queue *queue)
 {
     jobq_queue *memory = NULL, *original;
@@ -133,17 +138,17 @@ static int switch_to_memory(jobq_queue *queue)
         jobq_queue_free(memory);
         return rc;
     }
-    original = replace_contents(queue, memory);
-    queue->replaced = original;
+    original = swap_contents(queue, memory);
+    queue->saved_original = original;
     return 0;
 }
 
 static void switch_to_original(jobq_queue *queue)
 {
-    jobq_queue *original = queue->replaced;
+    jobq_queue *original = queue->saved_original;
 
-    queue->replaced = NULL;
-    jobq_queue_free(replace_contents(queue, original));
+    queue->saved_original = NULL;
+    jobq_queue_free(swap_contents(queue, original));
 }
 
 /* The memory store is the only one that processes cannot share. */
@@ -157,12 +162,13 @@ int jobq_queue_use_memory(jobq_queue *queue, bool enable)
 {
     if (enable)
         return uses_memory_store(queue) ? 0 : switch_to_memory(queue);
-    if (queue->replaced)
+    if (queue->saved_original)
         switch_to_original(queue);
     return 0;
 }
 
-/* Switches a handle that was created without a DSN to another connection. */
+/* Switches the handle to another configured connection. This is allowed only if it was created
+ * without a DSN, and only such a handle has a base_conf. */
 int jobq_queue_select(jobq_queue *queue, const char *connection)
 {
     jobq_queue *selected = NULL;
@@ -181,9 +187,11 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
         return rc;
     selected->base_conf = queue->base_conf;
     queue->base_conf = NULL;
-    jobq_queue_free(replace_contents(queue, selected));
+    jobq_queue_free(swap_contents(queue, selected));
     return 0;
 }
+
+/* ---- flushing and closing -------------------------------------------------------------------- */
 
 void jobq_queue_free(jobq_queue *queue)
 {
@@ -193,7 +201,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_idle_lease(queue);
     }
-    jobq_queue_free(queue->replaced);
+    jobq_queue_free(queue->saved_original);
     jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);
@@ -259,6 +267,8 @@ void jobq_queue_disconnect(jobq_queue *queue)
     jobq__store_disconnect(queue->store);
 }
 
+/* ---- accessors ------------------------------------------------------------------------------- */
+
 const char *jobq_queue_driver(const jobq_queue *queue)
 {
     return jobq__store_driver(queue->store)->name;
@@ -274,6 +284,7 @@ const char *jobq_queue_dsn(const jobq_queue *queue)
     return jobq__store_masked_dsn(queue->store);
 }
 
+/* Returns the name of the queue to use when the caller names none. */
 const char *jobq_queue_default(const jobq_queue *queue)
 {
     return queue->conf->s.queue ? queue->conf->s.queue : "default";

@@ -74,7 +74,7 @@ struct jobq_queue {
     jobq_conf *conf;     /* the connection options */
     /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
     jobq_conf *base_conf;
-    jobq_queue *replaced; /* the state that jobq_queue_use_memory restores, or NULL */
+    jobq_queue *saved_original; /* the state that jobq_queue_use_memory restores, or NULL */
     int64_t counters[JOBQ__COUNTERS];
     jobq_batch batch; /* reusable memory for the records that a store call returns */
     jobq_push *items; /* reusable buffer for jobq_queue_push_many */

@@ -209,7 +209,7 @@ const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_sli
 }
 
 /* Returns whether the worker has started `job_id`, a job that it has reserved. */
-bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
+bool jobq__worker_has_started_job(const jobq_worker_info *worker, const char *job_id)
 {
     /* A manual consumer reports only counts, so this job is known to be running only if the
      * consumer has started every job that it has reserved. */
@@ -230,7 +230,7 @@ const char *jobq__worker_state_name(jobq_worker_state state)
     return names[state];
 }
 
-size_t jobq__workers_running(const jobq_workers *workers)
+size_t jobq__workers_count_running(const jobq_workers *workers)
 {
     size_t count = 0;
 

@@ -1,22 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Questions about a snapshot of the live workers (jobq_queue_workers).
+ * Lookups in the list of live workers that jobq_queue_workers returns. Commands use them, for
+ * example, to warn that no worker takes jobs from a queue.
  */
 #ifndef JOBQ_CORE_WORKERS_H
 #define JOBQ_CORE_WORKERS_H
 
 #include <jobqueue/inspect.h>
 
-/* Returns true if a running worker serves the queue. Callers of jobq_queue_reserve list no queues,
- * so they count only if this queue has reserved jobs. */
+/* Whether a worker that is neither paused nor stopping takes jobs from the queue.
+ *
+ * The list also has the processes that fetch jobs by hand (jobq_queue_reserve), whose queues are
+ * unknown. Such a process is assumed to serve the queue if that has reserved jobs, which the caller
+ * says with `has_reserved`. */
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);
 /* Returns the worker with this id, or NULL. */
 const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id);
-/* Whether the worker has reported that it is running the job `job_id`, which it must have
- * reserved. */
-bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id);
+/* Given a job that the worker has reserved, returns whether its last heartbeat showed the job as
+ * started, and not merely prefetched. */
+bool jobq__worker_has_started_job(const jobq_worker_info *worker, const char *job_id);
 /* Counts the workers that are neither paused nor stopping. */
-size_t jobq__workers_running(const jobq_workers *workers);
+size_t jobq__workers_count_running(const jobq_workers *workers);
+/* Returns "running", "paused" or "stopping". */
 const char *jobq__worker_state_name(jobq_worker_state state);
 
 #endif

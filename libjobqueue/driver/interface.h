@@ -11,23 +11,23 @@
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
  * jobq_batch, a result list with its own memory. A slice is "absent" if its pointer is NULL.
  *
- * Start with jobq_driver at the end of this file, which lists the operations. The other types are
- * their parameters. They use these terms (see also doc/reference/glossary.md):
+ * Start with jobq_driver at the end of this file, which lists the operations. A plain job needs
+ * three: `push` stores it, `exchange` reserves it for a worker and later records its outcome, and
+ * `renew` keeps that worker's lease alive. The other sections define the parameters:
  *
- * - A job's body is its payload, and its header holds its encoded options.
- * - A delivery is one reservation of a job by a worker. To settle the job is to record the outcome.
- * - To rescue a job is to take it back from a worker whose lease has expired.
- * - A failure-hook job is an internal job that runs a dead job's `failed` callback.
- * - The coordinator is the part of the library that applies limits, fires schedules and advances
- *   flows (chains and batches). Each of its runs, a round, takes a queue's lock, the claim, and
- *   processes the queue's journal, a log of job events.
- * - A group is a name, such as a customer's, by which limits count jobs. A job that has one is
- *   blocked until the coordinator admits it, that is, lets it run. An arrival is a journal entry
- *   that counts a group's newly blocked jobs.
- * - Attachments are a job's key-value pairs, which hold the results of its steps (parts of a
- *   handler that a retry does not repeat) and the signals (messages) that were sent to it.
- * - A unique key is owned by one job at a time. A successor is a job that waits to take it over.
- * - A view is a queue handle that writes through the application's own database connection.
+ *     jobs                       a stored job, and the terms that the other sections use
+ *     push                       adding jobs
+ *     cancellation and control   cancelling jobs, pausing queues and restarting workers
+ *     exchange                   reserving jobs and recording their outcomes
+ *     the worker's lease         heartbeats
+ *     waiting and maintenance    idle workers, due jobs and dead workers
+ *     inspection                 listings, counts and time series
+ *     administration             retrying, moving and deleting jobs
+ *     application statements     writes in the application's own transaction
+ *     coordination               the storage behind limits, schedules, chains and batches
+ *     attachments                data that is saved with a job
+ *     restoring                  copying from another store
+ *     opening                    the configuration
  */
 #ifndef JOBQ_DRIVER_INTERFACE_H
 #define JOBQ_DRIVER_INTERFACE_H
@@ -35,11 +35,15 @@
 #include <jobqueue/queue.h>
 #include <jobqueue/statement.h>
 
-/* Identifies one delivery of a job. Only the driver interprets it. All zeros means none. */
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+/* Identifies a "delivery": one reservation of a job by a worker. Only the driver interprets it. All
+ * zeros means none. */
 typedef struct {
     uint64_t word[3];
 } jobq_lease_token;
 
+/* How often a job has been delivered, and how those deliveries ended. */
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases;
@@ -53,8 +57,14 @@ typedef struct {
     int64_t snoozed_since_ms, snoozed_for_ms;
 } jobq_counters;
 
-/* A job in a group runs only after the coordinator has admitted it. These flags record the
- * admission (doc/internals/coordination.md). */
+/* Concurrency and rate limits count jobs by "group", a name such as a customer's. A job that has a
+ * group waits in the state "blocked" until it is "admitted", that is, made ready.
+ *
+ * That decision is made by the "coordinator", the part of the core that applies limits, fires
+ * schedules and advances flows (chains and batches). It learns what has happened to jobs from the
+ * queue's "journal", an event log that the driver writes (doc/internals/coordination.md).
+ *
+ * These flags record a job's admission. */
 enum {
     JOBQ_ADMISSION_ADMITTED = 1, /* the job may be ready or reserved */
     JOBQ_ADMISSION_ORDERED = 2,  /* the job keeps its turn while it waits for a retry */
@@ -83,14 +93,16 @@ typedef struct {
     jobq_slice key, value;
 } jobq_kv;
 
-/* Whether a job owns its unique key, waits for it (see JOBQ_DUPLICATE_REPLACE), or does neither. */
+/* One job at a time owns a unique key. A "successor" is a job that waits to take the key over (see
+ * JOBQ_DUPLICATE_REPLACE). */
 enum { JOBQ_UNIQUE_NONE, JOBQ_UNIQUE_OWNER, JOBQ_UNIQUE_SUCCESSOR };
 
 /* With `omits_large`, find and list leave out a body, and a done job's result, above this size. */
 enum { JOBQ_LARGE_BYTES = 4096 };
 
-/* A job as read from a store. `state` is a jobq_state, and `reason` says why a job is dead. Drivers
- * leave the fields marked "core only" zero. */
+/* A job as read from a store. `body` is its payload, `header` its encoded options, and `unique` its
+ * unique key. `state` is a jobq_state, and `reason` says why a job is dead. Drivers leave the
+ * fields marked "core only" zero. */
 typedef struct jobq_record {
     struct jobq_record *next;
     jobq_slice id, queue, name, header, body, unique;
@@ -102,17 +114,18 @@ typedef struct jobq_record {
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    bool was_rescued;   /* the job was rescued from an expired worker */
+    bool was_rescued;   /* it was taken back ("rescued") from a worker whose lease expired */
     uint8_t cancel;     /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
     jobq_slice group;   /* absent = none */
     uint8_t admission;  /* JOBQ_ADMISSION_* */
-    bool journaled;     /* see jobq_push */
-    bool tracked;       /* see jobq_push */
+    bool journaled;     /* its end is reported in the journal */
+    bool tracked;       /* its result is kept */
     uint8_t flow_check; /* core only: whether the job's flow lets it start */
-    int64_t dedup_ms;   /* see jobq_push */
+    int64_t dedup_ms;   /* how long its id stays in use after it ends */
     const struct jobq__hold *hold; /* core only: set if a pause or limit keeps it from starting */
     jobq_slice arguments;          /* core only: the arguments kept in a completed job's summary */
-    size_t former_bytes;           /* core only: the size of that job's deleted body */
+    size_t deleted_body_bytes;     /* core only: the size that a completed job's body had */
+
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
     size_t omitted_bytes;     /* the size of the body if `omits_large` has left it out, or 0 */
@@ -124,14 +137,18 @@ typedef struct jobq_record {
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
     bool goes_first;   /* list only: the job is blocked, and ahead of the rest of its group */
+
     /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
-    /* Set by find, list (even with keys_only) and exchange. It may stay true after all attachments
-     * were deleted. exchange may overlook those added since the job's previous delivery ended. */
+
+    /* Whether data is saved with the job (jobq_attachments). Set by find, list (even with
+     * keys_only) and exchange. It may stay true after all attachments were deleted. exchange may
+     * overlook those added since the job's previous delivery ended. */
     bool has_attachments;
     /* The key of the attachment, such as a signal, for which the job waits. Set like
      * unique_role. */
     jobq_slice awaited;
+
     /* Used only by restore: */
     const jobq_kv *attachments;
     size_t attachment_count;
@@ -162,6 +179,7 @@ enum {
     JOBQ_DUPLICATE_ERROR /* the same as KEEP for a driver */
 };
 
+/* A job to store. The first fields are as in jobq_record. */
 typedef struct jobq_push {
     jobq_slice id, queue, name, header, body, unique;
     int32_t version;
@@ -169,7 +187,7 @@ typedef struct jobq_push {
     uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
     /* The options `track` (keep the result) and `idempotent_for` (how long the id stays in use
      * after the job ends, or 0). A driver only stores and returns them. They are separate from the
-     * header, which JOBQ_DUPLICATE_REPLACE overwrites. A failure-hook job has neither. */
+     * header, which JOBQ_DUPLICATE_REPLACE overwrites. A `failure_hook` has neither. */
     bool tracked;
     int64_t dedup_ms;
     /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
@@ -194,6 +212,7 @@ typedef struct jobq_push {
     bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
     int64_t delay_ms;     /* relative to the store's clock; <= 0 means ready now */
     int64_t at_ms;        /* absolute, 0 = use delay_ms; a past time = now */
+
     /* Output: */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
      *   JOBQ_PUSH_STORED    the job was stored
@@ -227,6 +246,7 @@ typedef struct {
     int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
     jobq_slice history;                   /* history entry to append, absent = none */
     const struct jobq_push *failure_hook; /* see jobq_settlement */
+
     /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved, JOBQ_ENOTFOUND
      * if it is neither waiting nor reserved. */
     int result;
@@ -234,6 +254,7 @@ typedef struct {
 
 enum { JOBQ_CONTROL_READ, JOBQ_CONTROL_PAUSE, JOBQ_CONTROL_RESUME, JOBQ_CONTROL_RESTART };
 
+/* A pause that is in force. */
 typedef struct jobq_pause {
     struct jobq_pause *next;
     jobq_slice queue;       /* absent = all */
@@ -248,15 +269,17 @@ typedef struct {
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
     jobq_slice attribution; /* PAUSE: who paused and why (opaque), or absent */
     jobq_batch *out;
+
     /* Output: */
     jobq_pause *pauses;      /* unexpired pauses, allocated in the batch */
-    int64_t generation;      /* grows with every RESTART, 0 = never */
+    int64_t generation;      /* grows with each restart request; 0 = there was none */
     int64_t control_version; /* see jobq_exchange */
     int64_t now_ms;
 } jobq_control;
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
+/* The ways to "settle" a reserved job, that is, to record its outcome or its progress. */
 enum {
     JOBQ_OP_DONE,    /* delete the job, or retain it as done with `stored_result` if keep_ms > 0 */
     JOBQ_OP_RETRY,   /* make the job available again after delay_ms, with the given counters */
@@ -285,16 +308,17 @@ typedef struct {
     jobq_slice group;
     /* RETRY: if `body` is present, it replaces the job's, and so do `header` and `priority`. */
     jobq_slice header, body;
-    /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
-     * if its id already exists. */
+    /* An optional internal job that runs the dead job's `failed` callback. It is inserted
+     * atomically with a successful settlement, unless its id already exists. */
     const struct jobq_push *failure_hook;
     uint8_t op, reason, priority;
     bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
     /* RETRY: the job waits for an attachment, such as a signal, and delay_ms is its timeout. If the
      * attachment has already arrived, the job is not delayed. */
     bool awaits;
+
     /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or
-     * JOBQ_EBUSY (see skip_locked). */
+     * JOBQ_EBUSY (see jobq_exchange.skip_locked). */
     int result;
 } jobq_settlement;
 
@@ -306,7 +330,7 @@ enum {
     JOBQ_QUEUE_HAS_ADMITTED = 8, /* admitted jobs are ready or reserved */
     /* Not a flag: the bits from this position up hold a priority, or 0. A value of 5 means that all
      * admitted jobs have a priority of at least 5, and all that could still be admitted have less.
-     * A worker that wants only priority 5 and above then need not run a round. */
+     * A worker that wants only priority 5 and above then need not run the coordinator. */
     JOBQ_QUEUE_PRIORITY_SHIFT = 4
 };
 
@@ -315,26 +339,31 @@ typedef struct {
     bool reported;            /* false: the driver did not examine this queue */
     uint8_t flags;            /* JOBQ_QUEUE_* */
     int64_t due_at_ms;        /* when the coordinator must next run, possibly past; 0 = never */
-    int64_t claimed_until_ms; /* the end of a claim that is in force, or 0 */
+    int64_t claimed_until_ms; /* when a running coordinator's lock expires, or 0 */
 } jobq_queue_status;
 
 /* A worker's main operation, in one round trip: it settles finished jobs and reserves new ones. */
 typedef struct {
     jobq_slice worker; /* the id that the worker registered with renew */
     int64_t lease_ms;  /* requested lease duration */
+
+    /* The jobs to settle: */
     jobq_settlement *settle;
     size_t settle_count;
     /* The settlements must not wait for another transaction's row lock. If they meet one, the
      * driver fails with JOBQ_EBUSY and sets `found_lock`. The store layer then applies all but the
      * locked settlements, whose result is JOBQ_EBUSY. */
     bool skip_locked;
+
+    /* The jobs to reserve: */
     const jobq_slice *queues; /* in priority order; none = settle only */
     size_t queue_count;
-    size_t want;              /* maximum number of jobs to reserve */
-    size_t want_rescued;      /* maximum number of rescued jobs among them */
-    size_t want_bytes;        /* stop after this many body bytes, but reserve at least one job */
-    jobq_batch *out;          /* receives the reserved jobs in execution order */
-    bool want_skipped_locked; /* compute `skipped_locked` even if that costs another query */
+    size_t want;                 /* maximum number of jobs to reserve */
+    size_t want_rescued;         /* maximum number of rescued jobs among them */
+    size_t want_bytes;           /* stop after this many body bytes, but reserve at least one job */
+    jobq_batch *out;             /* receives the reserved jobs in execution order */
+    bool want_ready_jobs_locked; /* compute ready_jobs_locked even if that costs a query */
+
     /* The running list names the reserved jobs that the worker starts, as opposed to those that it
      * has only prefetched. If its lease expires, the listed jobs count as crashed.
      *
@@ -345,6 +374,7 @@ typedef struct {
     size_t running_count;
     /* NULL, or one zeroed element per queue for the driver to fill, even if `want` is 0. */
     jobq_queue_status *status;
+
     /* Output: */
     /* The running list was stored. False if the worker has no record, or if any of its jobs were
      * rescued since its last renewal: the caller must then not start the listed jobs. */
@@ -354,12 +384,12 @@ typedef struct {
     /* Changes with each pause, resume, restart and cancel request, so that workers notice them. */
     int64_t control_version;
     bool settled;    /* after an error: whether the settlements were committed anyway */
-    bool found_lock; /* see skip_locked */
+    bool found_lock; /* a settlement met a row lock; see skip_locked */
     /* The queues are known to have no more ready jobs, which saves the caller a poll. */
     bool exhausted;
     /* Nothing was reserved because another transaction has locked the ready jobs. The caller must
      * not treat the queues as empty. */
-    bool skipped_locked;
+    bool ready_jobs_locked;
 } jobq_exchange;
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
@@ -378,12 +408,14 @@ typedef struct {
      * (core/worker_status.h). */
     jobq_slice host, queues, handlers, label, status, schedules;
     int64_t pid, processes;
+
     /* Output: */
     int64_t now_ms;
     int64_t reserved;        /* number of jobs reserved by this worker */
     int64_t control_version; /* as in jobq_exchange */
 } jobq_renewal;
 
+/* A worker as its last jobq_renewal described it. `running` and `reserved` count its jobs. */
 typedef struct jobq_worker_record {
     struct jobq_worker_record *next;
     jobq_slice id, host, queues, handlers, label, status, schedules;
@@ -391,8 +423,9 @@ typedef struct jobq_worker_record {
 } jobq_worker_record;
 jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
-/* ---- waiting, maintenance and inspection ----------------------------------------------------- */
+/* ---- waiting and maintenance ----------------------------------------------------------------- */
 
+/* Why the operation `wait` has returned. */
 enum {
     JOBQ_WAIT_TIMEOUT = 0,
     JOBQ_WAIT_JOBS = 1 /* a job may be ready or due */,
@@ -407,8 +440,9 @@ typedef struct {
     const jobq_slice *queues; /* distinct, and sorted by jobq__slice_compare */
     size_t count;
     uint64_t hash; /* of the names; a driver may keep state for the latest list */
+
     /* Output: */
-    bool *has_work;   /* per queue: it has a ready job, or needs a round now or soon */
+    bool *has_work;   /* per queue: it has a ready job, or its coordinator must run soon */
     bool is_due;      /* some of that work can be done now */
     int64_t timer_ms; /* monotonic time at which further work can be done; 0 = not known */
 } jobq_watch;
@@ -439,13 +473,17 @@ typedef struct {
      * length of the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no
      * entry is written. */
     jobq_slice crash_entry_head, crash_entry_tail;
+
     /* Output: */
     size_t handled;
     bool more; /* the limit was reached: call again soon */
     int64_t now_ms, next_due_ms;
 } jobq_maintenance;
 
-/* The only reason that drivers interpret, and the filter that matches all other reasons. */
+/* ---- inspection ------------------------------------------------------------------------------ */
+
+/* Of the reasons for which a job can be dead, drivers interpret only CANCELLED. ANY_FAILURE is a
+ * filter for listings that matches all the others. */
 enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
 
 enum { JOBQ_LIST_CURSOR_MAX = 800 }; /* bytes */
@@ -463,6 +501,7 @@ typedef struct {
     bool keys_only;   /* leave out header, body, error, history */
     bool omits_large; /* see JOBQ_LARGE_BYTES; not together with keys_only */
     jobq_batch *out;
+
     /* Output: `next` is the cursor of the next page and is absent on the last page. `last` is the
      * cursor of the last job returned and is absent if the page is empty. */
     jobq_slice next, last;
@@ -474,6 +513,7 @@ typedef struct {
     jobq_slice queue;
     int64_t value; /* 0 = no limit */
     bool read;     /* change nothing */
+
     /* Output: the capacity now in effect. */
     int64_t capacity;
 } jobq_capacity_params;
@@ -511,6 +551,7 @@ typedef struct {
     int64_t before_ms;      /* read_activity skips the entries from this time on; 0 = none */
 } jobq_activity_range;
 
+/* The number of a queue's jobs in each state. */
 typedef struct {
     int64_t ready, delayed, blocked, reserved, dead, capacity;
     int64_t cancelled; /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
@@ -546,6 +587,8 @@ typedef struct {
     int64_t count; /* output */
 } jobq_backlog_page;
 
+/* ---- administration -------------------------------------------------------------------------- */
+
 enum {
     JOBQ_UPDATE_RETRY,  /* dead jobs become ready or blocked, with reset counters */
     JOBQ_UPDATE_DELETE, /* waiting jobs are deleted as by `clear` */
@@ -573,6 +616,7 @@ typedef struct {
     const int64_t *fences;
     /* RETRY, RUN_NOW of one job: if the body is present, this is applied with the action. */
     jobq_payload_edit edit;
+
     /* Output, one per id: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  there is no such job in `states`
      *   JOBQ_EPENDING   see only_plain
@@ -595,6 +639,7 @@ typedef struct {
     /* The due time of an admitted or blocked job is lowered to this time. A job that was at the
      * front of its group thus stays ahead in the target. */
     const int64_t *available_at_ms;
+
     /* Output: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  the source has no such job in that state
      *   JOBQ_EPENDING   the job is a successor, or has one
@@ -609,6 +654,7 @@ typedef struct {
     /* Do not delete jobs that have attachments, which the core must read first. If the queue has
      * such a job, the driver may leave other jobs to the core too. */
     bool keeps_attached;
+
     /* Output: */
     size_t cleared;
     bool more;
@@ -626,6 +672,7 @@ typedef struct jobq_finding_record {
 typedef struct {
     jobq_batch *out;
     bool eviction_only; /* a quick check of only that; needs JOBQ_FEATURE_EVICTION */
+
     /* Output; append with jobq__add_finding (driver/common.h): */
     jobq_finding_record *findings, *last;
 } jobq_diagnose_params;
@@ -639,13 +686,16 @@ typedef struct {
     jobq_lease_token token;
     jobq_statement statement;
     jobq_batch *out;
+
     /* Output: `result` is 0 or JOBQ_ELEASE. `value` is the first column of the first row, or the
      * number of changed rows if no row was returned. */
     int result;
     jobq_param value;
 } jobq_fenced_params;
 
-/* What a view must know about the database of a server's store. */
+/* A "view" is a queue handle that writes through the application's own database connection. With
+ * this description of a server's store, it checks that the connection leads to the same
+ * database. */
 typedef struct {
     int64_t id;             /* differs between databases and servers; 0 if it is not known yet */
     int64_t version;        /* of the schema */
@@ -716,9 +766,15 @@ typedef struct {
 /* ---- coordination ---------------------------------------------------------------------------- */
 
 /* Schedules, limits and flows are implemented by the core's coordinator. For it, a driver keeps
- * three things per queue: an ordered map of opaque keys and values, a journal of events, and a
- * claim that lets one process at a time update both. doc/internals/coordination.md specifies
- * them. */
+ * three things per queue: an ordered map of opaque keys and values, the journal, and the "claim",
+ * an expiring lock that lets one process at a time update both.
+ *
+ * One run of the coordinator has these steps (doc/internals/coordination.md):
+ * 1. kv_read takes the claim, and returns keys and journal entries. For example, an "arrival" entry
+ *    says that 3 jobs of the group "acme" have become blocked.
+ * 2. The core decides what to do. It may look at the waiting jobs with `peek`.
+ * 3. kv_commit stores the decision, such as to admit 2 of those jobs. It also deletes the processed
+ *    entries, and releases the claim. */
 
 /* The limits that the store layer enforces for one call. A read without a claim may ask for any
  * number of journal entries and arrivals. */
@@ -735,6 +791,7 @@ enum {
 typedef struct {
     jobq_slice from, to;
     size_t limit;
+
     /* Output, allocated in the batch: */
     jobq_kv *items;
     size_t count;
@@ -768,8 +825,8 @@ typedef struct {
     uint8_t event, reason; /* CHANGE: a jobq_job_event, and the reason of JOBQ_JOB_EVENT_DEAD */
     jobq_slice group;      /* absent for a message, and for a job without a group */
     int64_t count;
-    /* SHORTFALL: copied from the admission. A message from jobq_tx_dialect.message_add has the time
-     * at which it was written here, and may also have `id`. */
+    /* SHORTFALL: a copy of jobq_admission.mark. MESSAGE from jobq_tx_dialect.message_add: the time
+     * at which it was written. Such a message may also have `id`. */
     int64_t mark;
     jobq_slice id, header; /* CHANGE with an event: the job's id and header */
     jobq_slice data;
@@ -794,8 +851,9 @@ typedef struct {
      * returned. */
     size_t max_bytes;
     jobq_batch *out;
+
     /* Output: */
-    bool busy; /* another claim is in force, so nothing was read */
+    bool claim_refused; /* another process has the claim, so nothing was read */
     int64_t now_ms;
     int64_t wake_at_ms; /* `wake_at_ms` and `flags` of the last commit that had a claim */
     uint8_t flags;
@@ -823,6 +881,7 @@ typedef struct {
     jobq_slice lane;
     uint8_t below_priority;
     size_t limit; /* 1 to JOBQ_KV_MAX_ITEMS */
+
     /* Output, allocated in the batch. A count below `limit` means that there are no other jobs. */
     jobq_peeked_job *jobs;
     size_t count;
@@ -859,7 +918,7 @@ typedef struct {
 typedef struct {
     jobq_slice group;
     int64_t count; /* at least 1 */
-    int64_t mark;  /* opaque; returned in the shortfall entry */
+    int64_t mark;  /* the core's own bookkeeping, which the shortfall entry returns */
     uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
 } jobq_admission;
 
@@ -915,6 +974,7 @@ typedef struct {
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
     uint8_t replicas; /* JOBQ_REPLICAS_* */
+
     /* Output: */
     int result;        /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
     bool unreplicated; /* initially false; see JOBQ_REPLICAS_BEFORE_OTHER_QUEUES */
@@ -926,8 +986,11 @@ typedef struct {
 
 enum { JOBQ_ATTACHMENT_KEY_MAX = 255, JOBQ_ATTACHMENT_MAX_WRITES = 1024 };
 
-/* Atomically changes and then reads a job's attachments: an ordered map of opaque keys to opaque
- * values, which is deleted with the job (doc/internals/driver-contract.md). */
+/* A job's attachments hold the results of its steps (parts of a handler that a retry does not
+ * repeat) and the signals (messages) that were sent to it. To a driver, they are an ordered map of
+ * opaque keys and values, which is deleted with the job.
+ *
+ * This operation atomically changes and then reads them (doc/internals/driver-contract.md). */
 typedef struct {
     jobq_slice queue, id;
     /* If `worker` is present, the job must be reserved by it under `token`. */
@@ -942,6 +1005,7 @@ typedef struct {
     jobq_slice awaited;
     bool read; /* return all attachments */
     jobq_batch *out;
+
     /* Output. `result` is 0, or says why nothing was changed or read: JOBQ_ELEASE, JOBQ_EEXISTS
      * (only_new) or JOBQ_ENOTFOUND (there is no such job, or a write found it done). */
     int result;
@@ -995,6 +1059,8 @@ typedef struct {
     size_t extra_count;
 } jobq_driver_config;
 
+/* ---- the driver ------------------------------------------------------------------------------ */
+
 enum {
     JOBQ_FEATURE_SHARED = 1,       /* other processes see the same store */
     JOBQ_FEATURE_ATOMIC_BATCH = 2, /* a batch push is all or nothing */
@@ -1008,7 +1074,7 @@ enum {
 
 /* A driver's operation table. Operations return 0, or set the last error (jobq__error_set) and
  * return its negative code. Each call must finish by its deadline and must leave no statement,
- * transaction or lock open. */
+ * transaction or lock open. All operations are required, except those in the last group. */
 typedef struct jobq_driver {
     const char *name;
     const char *schemes; /* "postgresql postgres" */
@@ -1023,11 +1089,13 @@ typedef struct jobq_driver {
     /* NULL-terminated list of client library options, also for suggestions. May be NULL. */
     const char *const *client_options;
 
-    /* --- required --- */
+    /* --- the connection --- */
     int (*open)(const jobq_driver_config *config, void **store_out);
     void (*close)(void *store);      /* accepts NULL */
     void (*after_fork)(void *store); /* after fork: frees the handle without sending anything */
     int (*schema)(void *store);      /* creates or migrates the schema; safe to run concurrently */
+
+    /* --- pushing and running jobs --- */
     int (*push)(void *store, jobq_push *items, size_t n);
     int (*exchange)(void *store, jobq_exchange *params);
     int (*renew)(void *store, jobq_renewal *params);
@@ -1040,11 +1108,15 @@ typedef struct jobq_driver {
     int (*wait)(void *store, const jobq_wait *params); /* JOBQ_WAIT_* or an error */
     int (*watch)(void *store, jobq_watch *params);
     int (*maintain)(void *store, jobq_maintenance *params);
+
+    /* --- inspection --- */
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, bool omits_large, jobq_batch *out);
     int (*list)(void *store, jobq_list_params *params);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
+
+    /* --- administration --- */
     int (*update_jobs)(void *store, jobq_update_params *params); /* changes nothing on error */
     int (*change_queue)(void *store, jobq_queue_change *params); /* may be JOBQ_EUNSUPPORTED */
     int (*control)(void *store, jobq_control *params);
@@ -1052,6 +1124,8 @@ typedef struct jobq_driver {
     int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);
     int (*clear)(void *store, jobq_clear_params *params);
     int (*capacity)(void *store, jobq_capacity_params *params);
+
+    /* --- the activity log and diagnosis --- */
     /* The entries are distinct, and sorted by kind, queue, time and label. */
     int (*add_activity)(void *store, const jobq_activity *entries, size_t n);
     int (*read_activity)(void *store, jobq_activity_range *range);
@@ -1064,9 +1138,13 @@ typedef struct jobq_driver {
     int (*pop_activity)(void *store, jobq_activity_range *range);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *params);
+
+    /* --- coordination --- */
     int (*kv_read)(void *store, jobq_kv_read *params);
     int (*peek)(void *store, jobq_peek *params); /* the outputs of the ranges are initially zero */
     int (*kv_commit)(void *store, jobq_kv_commit *params);
+
+    /* --- attachments, restoring and the store's clock --- */
     int (*attachments)(void *store, jobq_attachments *params);
     int (*restore)(void *store, const jobq_restore *params);
     int (*now)(void *store, int64_t *now_ms_out);

@@ -58,16 +58,16 @@ static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
     return 0;
 }
 
-/* Checks a read of a queue's keys and journal. If `busy` is set, another process had locked them,
- * and nothing was read. */
+/* Checks a read of a queue's keys and journal. If `claim_refused` is set, another process had
+ * locked them, and nothing was read. */
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read)
 {
     int rc = jobq__reply_check_clock(driver, read->now_ms);
 
-    if (rc == 0 && !read->busy &&
+    if (rc == 0 && !read->claim_refused &&
         (read->entry_count > read->max_entries || read->arrival_count > read->max_arrivals))
         rc = reply_error(driver, "it has more journal entries than were requested");
-    for (size_t i = 0; i < read->range_count && !read->busy && rc == 0; i++)
+    for (size_t i = 0; i < read->range_count && !read->claim_refused && rc == 0; i++)
         rc = check_range(driver, &read->ranges[i]);
     return rc;
 }

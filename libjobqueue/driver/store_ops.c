@@ -338,7 +338,7 @@ static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part,
     exchange->settled = part->settled;
     exchange->found_lock = part->found_lock;
     exchange->exhausted = part->exhausted;
-    exchange->skipped_locked = part->skipped_locked;
+    exchange->ready_jobs_locked = part->ready_jobs_locked;
 }
 
 /* Makes one driver call, which stores the `n` settlements at `settle` and reserves up to `want`
@@ -364,7 +364,7 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
         memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
     part.running_count = is_last ? exchange->running_count : 0;
     /* Clear the output flags that an earlier part may have set. */
-    part.exhausted = part.skipped_locked = part.running_stored = part.found_lock = false;
+    part.exhausted = part.ready_jobs_locked = part.running_stored = part.found_lock = false;
 
     rc = store->driver->exchange(store->handle, &part);
     if (n > 0)
@@ -509,7 +509,7 @@ static int check_keys(const jobq_kv *items, size_t count)
 
 /* Reads keys and pending job events: journal entries, such as "job 7 is done", and arrivals, which
  * count the jobs that have begun to wait for a limit. With `claim`, it first locks the queue's
- * data. If another process has that lock, the driver sets `busy` and reads nothing. */
+ * data. If another process has that lock, the driver sets `claim_refused` and reads nothing. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -525,7 +525,7 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
         rc = check_count("keys in a range", params->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
     rc = rc ? rc : CALL_DRIVER(store, kv_read, params);
     rc = rc ? rc : jobq__reply_check_kv_read(store->driver, params);
-    if (rc == 0 && !params->busy)
+    if (rc == 0 && !params->claim_refused)
         jobq__reply_sanitize_journal(params);
     return rc;
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Locale-independent parsing and formatting of JSON numbers, strings, RFC 3339 times and base64.
+ * These are the building blocks for converting payloads between JSON and MessagePack.
+ *
+ * Where a function takes `p` and `n`, its input is the `n` bytes at `p`.
  */
 #ifndef JOBQ_PAYLOAD_JSON_TEXT_H
 #define JOBQ_PAYLOAD_JSON_TEXT_H
@@ -9,8 +12,10 @@
 
 #include "util/buf.h"
 
+/* ---- tagged values --------------------------------------------------------------------------- */
+
 /* Types that JSON lacks are written as tagged values: objects whose only key is "$bytes",
- * "$time", "$double" or "$map". */
+ * "$time", "$double" or "$map". For example, the binary string "hi" is {"$bytes": "aGk="}. */
 enum {
     JOBQ__JSON_TAG_NONE,
     JOBQ__JSON_TAG_BYTES,
@@ -18,7 +23,10 @@ enum {
     JOBQ__JSON_TAG_DOUBLE,
     JOBQ__JSON_TAG_MAP
 };
+/* Returns the JOBQ__JSON_TAG_* that an object's key names, which is NONE for an ordinary key. */
 int jobq__json_tag(const char *key, size_t n);
+
+/* ---- numbers --------------------------------------------------------------------------------- */
 
 /* Returns the length of the JSON number at p, or 0 if it is invalid. *is_integer is set if it has
  * no fraction or exponent, and *truncated if the input ends prematurely. */
@@ -29,27 +37,40 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out);
  * value must be finite. */
 void jobq__json_add_double(jobq__buf *out, double value);
 
-/* Converts the first character at p for a string literal, and returns the bytes consumed. Control
- * characters, also those above 0x7e, and line separators are escaped, so that the text is safe on a
- * terminal. An invalid byte becomes U+FFFD. */
+/* ---- strings --------------------------------------------------------------------------------- */
+
 enum { JOBQ__JSON_ESCAPE_SIZE = 8 };
+/* Writes the first UTF-8 character at p to `out`, in the form that it has inside a JSON string, and
+ * returns the bytes consumed. All control characters and line separators are escaped, even where
+ * JSON allows them, so that the text is safe on a terminal. An invalid byte becomes U+FFFD. */
 size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZE]);
-/* Appends a string literal, truncated once it is `limit` bytes long. */
+/* Appends a quoted JSON string. Once `limit` bytes are written, the rest of the text is dropped. */
 void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit);
 /* Decodes and appends the escape sequence at p, which points to the backslash. Returns the bytes
  * consumed, or 0 for an invalid escape or a lone surrogate. */
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n);
 
-/* RFC 3339; years outside 0000 .. 9999 carry a sign and up to 12 digits. At most 9 digits of a
- * second. The offset may have seconds, and a zone may follow in brackets, as in RFC 9557. The
- * parsed zone points into the input. */
+/* ---- times ----------------------------------------------------------------------------------- */
+
+/* Parses a time such as "2024-05-01T12:00:00.5+02:00", with up to 9 decimal places. Returns false
+ * if it is invalid. It accepts these additions to RFC 3339:
+ * - A year outside 0000 .. 9999 has a sign and up to 12 digits.
+ * - The offset may have seconds.
+ * - A zone such as "[Europe/Paris]" may follow (RFC 9557). The zone in *out points into the
+ *   input. */
 bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out);
+/* Appends a time in that format, without quotes. */
 void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time);
-/* The MessagePack extension type that holds this text, for a timestamp that is not in UTC. */
+/* MessagePack's own timestamp has no zone. A time that is not in UTC is therefore stored as the
+ * text above, in an extension value of this type. */
 enum { JOBQ__EXT_ZONED_TIME = 1 };
 
-/* Strict, padded base64 (RFC 4648 section 4); decoding may overwrite its input. */
+/* ---- base64 ---------------------------------------------------------------------------------- */
+
+/* Decodes padded base64 (RFC 4648 section 4), or returns false if it is invalid. The result has
+ * *n_out bytes, at most `n`. `out` may be the same buffer as `p`. */
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out);
+/* Appends the bytes as padded base64. */
 void jobq__base64_add(jobq__buf *out, const void *p, size_t n);
 
 #endif

@@ -167,22 +167,22 @@ static void test_coordination_claim(void **state)
     (void)state;
     assert_int_equal(run_commit(&commit), JOBQ_COMMIT_CLAIM_LOST);
     append_message("m");
-    assert_false(try_claim(1, 60000).busy);
+    assert_false(try_claim(1, 60000).claim_refused);
     read = try_claim(2, 60000);
-    assert_true(read.busy && read.now_ms > 0 && read.entry_count == 0);
+    assert_true(read.claim_refused && read.now_ms > 0 && read.entry_count == 0);
     /* Neither a read nor a commit without a claim is affected by the claim, or affects it. */
     read = try_claim(0, 0);
-    assert_true(!read.busy && read.entry_count == 1);
+    assert_true(!read.claim_refused && read.entry_count == 1);
     append_message("n");
-    assert_true(try_claim(2, 60000).busy);
+    assert_true(try_claim(2, 60000).claim_refused);
     read = journal_read();
     read.queue = TEXT("other");
     read.claim = read.claim_ms = 60000;
     assert_ok(jobq__store_kv_read(store, &read));
-    assert_false(read.busy);
+    assert_false(read.claim_refused);
     assert_int_equal(run_commit(&commit), 0);
     assert_int_equal(run_commit(&commit), JOBQ_COMMIT_CLAIM_LOST); /* a token is valid once */
-    assert_false(try_claim(2, 60000).busy);
+    assert_false(try_claim(2, 60000).claim_refused);
 }
 
 static void test_coordination_claim_expires(void **state)
@@ -190,12 +190,12 @@ static void test_coordination_claim_expires(void **state)
     jobq_kv_commit commit = {.claim = 1};
 
     (void)state;
-    assert_false(try_claim(1, 60000).busy);
+    assert_false(try_claim(1, 60000).claim_refused);
     pass_time(61000, 61000);
     assert_int_equal(run_commit(&commit), 0); /* the claim has expired, but was not replaced */
-    assert_false(try_claim(1, 60000).busy);
+    assert_false(try_claim(1, 60000).claim_refused);
     pass_time(61000, 61000);
-    assert_false(try_claim(2, 60000).busy);
+    assert_false(try_claim(2, 60000).claim_refused);
     assert_int_equal(run_commit(&commit), JOBQ_COMMIT_CLAIM_LOST);
     commit.claim = 2;
     assert_int_equal(run_commit(&commit), 0);

@@ -31,7 +31,7 @@ jobq_kv_read take_claim(void)
     read.claim_ms = 60000;
     read.force = true;
     assert_ok(jobq__store_kv_read(store, &read));
-    assert_false(read.busy);
+    assert_false(read.claim_refused);
     return read;
 }
 

@@ -151,7 +151,7 @@ static bool run_round(int64_t claim, bool force, totals *sum)
     read.keys = &item;
     read.key_count = 1;
     assert_ok(jobq__store_kv_read(store, &read));
-    if (read.busy)
+    if (read.claim_refused)
         return false;
     commit = commit_for(&read);
     *sum = (totals){0};

@@ -55,7 +55,7 @@ static jobq_kv_read take_claim(int64_t token)
 
     jobq__batch_reset(&output);
     assert_ok(jobq__store_kv_read(store, &read));
-    assert_false(read.busy);
+    assert_false(read.claim_refused);
     return read;
 }
 

@@ -96,12 +96,12 @@ static void test_coordination_frozen_commit_is_rolled_back(void **state)
         read.claim = read.claim_ms = 1000;
         read.force = true;
         rc = jobq__store_kv_read(impatient, &read);
-    } while (rc == 0 && read.busy && jobq__clock_mono_ms() < deadline_ms);
+    } while (rc == 0 && read.claim_refused && jobq__clock_mono_ms() < deadline_ms);
     kill(child, SIGCONT);
     assert_int_equal(waitpid(child, &status, 0), child);
     jobq__store_free(impatient);
     assert_ok(rc);
-    assert_false(read.busy);
+    assert_false(read.claim_refused);
     assert_int_equal(status, 0); /* its commit failed */
     expect_journal("", "", "m:message");
 }

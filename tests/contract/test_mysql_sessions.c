@@ -216,7 +216,7 @@ static void test_locked_is_not_empty(void **state)
     run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     for (end_ms = jobq__clock_mono_ms() + 1500; jobq__clock_mono_ms() < end_ms; rounds++) {
         assert_ok(jobq__store_exchange(store, &x));
-        assert_true(x.skipped_locked);
+        assert_true(x.ready_jobs_locked);
         assert_false(x.exhausted);
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     }
@@ -224,7 +224,7 @@ static void test_locked_is_not_empty(void **state)
     close_client(client);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_exchange(store, &x));
-    assert_false(x.skipped_locked);
+    assert_false(x.ready_jobs_locked);
 }
 
 static bool has_lock_waiter(void)

@@ -548,7 +548,7 @@ static void poll_locked_queue(jobq__store *handle, bool want_skipped)
                        .queues = &queue,
                        .queue_count = 1,
                        .want = 5,
-                       .want_skipped_locked = want_skipped,
+                       .want_ready_jobs_locked = want_skipped,
                        .out = &got};
     const jobq_wait w = {
         .queues = &queue, .queue_count = 1, .timeout_ms = 1000, .poll_ms = 200, .wake_fd = -1};
@@ -557,7 +557,7 @@ static void poll_locked_queue(jobq__store *handle, bool want_skipped)
 
     for (; jobq__clock_mono_ms() < end_ms; rounds++) {
         assert_ok(jobq__store_exchange(handle, &x));
-        assert_int_equal(x.skipped_locked, want_skipped);
+        assert_int_equal(x.ready_jobs_locked, want_skipped);
         assert_false(want_skipped && x.exhausted);
         assert_true(jobq__store_wait(handle, &w) >= 0);
     }

@@ -162,10 +162,10 @@ static void test_stuck_round_makes_the_claim_busy(void **state)
     read.force = true;
     run_sql(application, "BEGIN; SELECT jobqueue_lock_coordinator('q')");
     assert_ok(jobq__store_kv_read(store, &read));
-    assert_true(read.busy);
+    assert_true(read.claim_refused);
     run_sql(application, "COMMIT");
     assert_ok(jobq__store_kv_read(store, &read));
-    assert_false(read.busy);
+    assert_false(read.claim_refused);
 }
 
 static void test_deleted_job_does_not_stop_an_ordered_group(void **state)

@@ -231,10 +231,10 @@ static void test_paused_queues_get_few_rounds_at_a_time(void **state)
     memset(scheduler->control->paused, true, 100);
     jobq__active_set_pauses(scheduler, scheduler->control->paused);
     jobq__coordination_run(scheduler);
-    assert_int_not_equal(scheduler->coordination->queues[7].round_ended_ms, 0);
-    assert_int_equal(scheduler->coordination->queues[8].round_ended_ms, 0);
+    assert_int_not_equal(scheduler->coordination->queues[7].round_ended_mono_ms, 0);
+    assert_int_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
     jobq__coordination_run(scheduler);
-    assert_int_not_equal(scheduler->coordination->queues[8].round_ended_ms, 0);
+    assert_int_not_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
 }
 
 static void test_backlogs_of_few_idle_queues_are_sampled(void **state)

@@ -84,7 +84,7 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_sli
     record->priority = (uint8_t)job->priority;
     record->tracked = job->tracked;
     record->dedup_ms = job->dedup_ms;
-    record->former_bytes = (size_t)job->payload_size;
+    record->deleted_body_bytes = (size_t)job->payload_size;
     record->counters = job->counters;
     record->enqueued_at_ms = job->enqueued_at_ms;
     record->available_at_ms = attempt.started_at_ms - job->wait_ms;

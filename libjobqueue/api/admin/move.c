@@ -470,7 +470,7 @@ static int add_unless_running(void *context, const jobq_info *job)
     }
     worker = jobq__workers_find(pass->workers, job->record->reserved_by);
     if (worker && (worker->job_count == JOBQ_MAX_RUNNING_JOBS ||
-                   jobq__worker_is_running(worker, job->record->id.p)))
+                   jobq__worker_has_started_job(worker, job->record->id.p)))
         return 0;
     return add_candidate(pass, job);
 }

@@ -386,7 +386,7 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
     if (rc < 0)
         return rc;
     worker = jobq__workers_find(removal->workers, job->reserved_by);
-    if (worker && jobq__worker_is_running(worker, job->id.p)) {
+    if (worker && jobq__worker_has_started_job(worker, job->id.p)) {
         removal->found.running += must_delete;
         copy_id(removal->running_id, job);
     } else if (has_cancel_request(removal, job) ||

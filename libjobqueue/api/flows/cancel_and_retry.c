@@ -45,7 +45,7 @@ static void append_event(jobq__txn *txn, const jobq__flow_event *event)
     jobq__event_list list = {.count = 1};
 
     jobq__flow_event_encode(&list.events, event);
-    jobq__event_list_append(&list, txn);
+    jobq__event_list_flush(&list, txn);
     jobq__buf_free(&list.events);
 }
 

@@ -457,7 +457,7 @@ static int commit_chunk(jobq_flow *flow)
 {
     int rc;
 
-    jobq__event_list_append(&flow->events, &flow->txn);
+    jobq__event_list_flush(&flow->events, &flow->txn);
     rc = flow->has_stored_chunk ? jobq__txn_commit(&flow->txn) : commit_first_chunk(flow);
     if (flow->is_duplicate)
         return 0;

@@ -163,7 +163,7 @@ static int send_members(const jobq_job *job, jobq__store *store, jobq_message *c
         jobq__txn_fail(&txn, prepare_rc); /* an error sets txn.error, so that the commit fails */
         encode_add_event(job, &push, &txn, &list);
     }
-    jobq__event_list_append(&list, &txn);
+    jobq__event_list_flush(&list, &txn);
     rc = jobq__txn_commit(&txn);
     jobq__buf_free(&list.events);
     jobq__txn_free(&txn);

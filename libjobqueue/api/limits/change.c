@@ -481,7 +481,7 @@ static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_m
         return rc;
     /* Limits may have given the stored job an internal group, or added a suffix to its own. Use
      * only the name that the application gave. */
-    if (rc == 0 && jobq__group_is_visible(stored->group)) {
+    if (rc == 0 && jobq__group_is_user_defined(stored->group)) {
         const jobq_slice name = jobq__lane_group(stored->group);
 
         jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);

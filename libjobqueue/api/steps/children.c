@@ -221,7 +221,7 @@ static bool add_chunk(jobq__txn *txn, const jobq__children *children, jobq__flow
          n++)
         bytes += add_child(txn, children, summary, &current);
     must_forward = current.to_forward.count > 0;
-    jobq__event_list_append(&current.to_forward, txn);
+    jobq__event_list_flush(&current.to_forward, txn);
     jobq__buf_free(&current.to_forward.events);
     return must_forward;
 }

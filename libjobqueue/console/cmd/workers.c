@@ -123,7 +123,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
     if (code)
         return code;
 
-    if (!jobq__workers_running(workers)) {
+    if (!jobq__workers_count_running(workers)) {
         code = JOBQ__EXIT_ALARM;
         if (jobq_workers_count(workers) > 0)
             jobq__cli_error(cli, "all live workers are paused or stopping");

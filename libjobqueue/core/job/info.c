@@ -78,7 +78,7 @@ jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
     }
     info->page = page;
     info->record = record;
-    if (jobq__group_is_visible(group))
+    if (jobq__group_is_user_defined(group))
         info->group = jobq__slice(memcpy(info + 1, group.p, group.n), group.n);
     page->refcount++;
     return info;
@@ -207,7 +207,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_CANCEL] = record->cancel,
         /* The body is either present, omitted from a listing, or no longer stored. */
         [JOBQ_INFO_PAYLOAD_SIZE] =
-            (int64_t)(record->body.n + record->omitted_bytes + record->former_bytes),
+            (int64_t)(record->body.n + record->omitted_bytes + record->deleted_body_bytes),
     };
 
     return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;

@@ -178,8 +178,9 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
     return rc;
 }
 
-/* Sets exchange->skipped_locked if jobs are ready, but none was reserved because other transactions
- * had locked them. Also sets store->contended, which keeps the next wait from spinning on them. */
+/* Sets exchange->ready_jobs_locked if jobs are ready, but none was reserved because other
+ * transactions had locked them. Also sets store->contended, which keeps the next wait from spinning
+ * on them. */
 static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
                               const mysql_status *status)
 {
@@ -189,14 +190,14 @@ static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
     mysql_poll found = {.any_ready = status->any_ready};
     int rc = 0;
 
-    if (reserved_nothing && exchange->want_skipped_locked && !status->ready_checked)
+    if (reserved_nothing && exchange->want_ready_jobs_locked && !status->ready_checked)
         rc = jobq__mysql_poll_queues(store, exchange->queues, exchange->queue_count, &found);
     if (rc < 0)
         return rc;
-    exchange->skipped_locked = reserved_nothing && found.any_ready;
-    if (exchange->skipped_locked)
+    exchange->ready_jobs_locked = reserved_nothing && found.any_ready;
+    if (exchange->ready_jobs_locked)
         exchange->exhausted = false;
-    store->contended = exchange->skipped_locked || (reserved_nothing && any_due);
+    store->contended = exchange->ready_jobs_locked || (reserved_nothing && any_due);
     return 0;
 }
 

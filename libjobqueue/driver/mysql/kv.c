@@ -30,10 +30,10 @@ typedef struct {
  * queue is busy if its row has another number. */
 static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
 {
-    request->busy = request->claim && row->integer(row, CLAIM) != request->claim;
+    request->claim_refused = request->claim && row->integer(row, CLAIM) != request->claim;
     request->now_ms = row->integer(row, NOW);
-    request->wake_at_ms = request->busy ? 0 : row->integer(row, WAKE_AT);
-    request->flags = request->busy ? 0 : (uint8_t)row->integer(row, FLAGS);
+    request->wake_at_ms = request->claim_refused ? 0 : row->integer(row, WAKE_AT);
+    request->flags = request->claim_refused ? 0 : (uint8_t)row->integer(row, FLAGS);
 }
 
 /* Copies the row's value to each of `keys` that has its name. A key may have been requested more
@@ -107,7 +107,7 @@ static int read_next_keys(mysql_store *store, read_call *call, size_t *next, boo
     if (rc < 0)
         return rc;
     *next += count;
-    while (rc == 0 && !request->busy && rows->next(rows)) {
+    while (rc == 0 && !request->claim_refused && rows->next(rows)) {
         const int64_t part = rows->integer(rows, PART);
 
         if (part == SQL_PART_STATUS && is_first)
@@ -126,7 +126,7 @@ static int prepare_output(mysql_store *store, read_call *call)
     jobq_kv_read *request = call->request;
     size_t max_unread = request->key_count + 1; /* never 0 */
 
-    request->busy = false;
+    request->claim_refused = false;
     request->entry_count = request->arrival_count = 0;
     for (size_t i = 0; i < request->range_count; i++) {
         jobq_kv_range *range = &request->ranges[i];
@@ -155,7 +155,7 @@ static int read_keys(mysql_store *store, jobq_kv_read *request)
     int rc = prepare_output(store, &call);
 
     rc = rc ? rc : read_next_keys(store, &call, &next, /* is_first */ true);
-    while (rc == 0 && !request->busy && next < call.unread_count)
+    while (rc == 0 && !request->claim_refused && next < call.unread_count)
         rc = read_next_keys(store, &call, &next, /* is_first */ false);
 
     /* A key of a range has no value if it was deleted between two of the queries. */
@@ -166,7 +166,7 @@ static int read_keys(mysql_store *store, jobq_kv_read *request)
 }
 
 /* SQL_CLAIM_TAKE does nothing if another process holds the claim. read_keys() finds that out and
- * sets request->busy. */
+ * sets request->claim_refused. */
 static int claim_and_read(mysql_store *store, void *context)
 {
     jobq_kv_read *request = context;
@@ -184,7 +184,7 @@ static int claim_and_read(mysql_store *store, void *context)
         rc = 0;
     }
     rc = rc ? rc : read_keys(store, request);
-    return rc < 0 || request->busy ? rc : jobq__mysql_read_journal(store, request);
+    return rc < 0 || request->claim_refused ? rc : jobq__mysql_read_journal(store, request);
 }
 
 int jobq__mysql_kv_read(void *handle, jobq_kv_read *request)

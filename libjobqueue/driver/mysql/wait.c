@@ -100,7 +100,7 @@ static bool found_no_more_work(const jobq_exchange *exchange)
     const bool maintenance_is_due =
         exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
-    return asked_for_jobs && exchange->exhausted && !exchange->skipped_locked &&
+    return asked_for_jobs && exchange->exhausted && !exchange->ready_jobs_locked &&
            !maintenance_is_due && !has_coordination_work(exchange);
 }
 

@@ -3,9 +3,8 @@
  * Opens and closes connections. Before each operation, the driver checks whether the server has
  * closed the idle connection and reconnects if so.
  *
- * Behind a transaction pooler it uses no session state, that is, no prepared statements and no
- * LISTEN. It assumes a pooler if `listen=false` is set, or if the process id from the connection
- * handshake differs from pg_backend_pid().
+ * A transaction pooler such as PgBouncer may run each transaction in another server session. Behind
+ * one, the driver therefore uses no prepared statements and no LISTEN (see init_session).
  *
  * Every operation runs between jobq__pgsql_enter() and jobq__pgsql_leave(). Code that finds the
  * connection unusable sets store->broken, and jobq__pgsql_leave() then closes it.
@@ -24,6 +23,8 @@ void jobq__pgsql_restart_deadline(pgsql_store *store)
     store->deadline_us = jobq__clock_mono_us() + store->read_timeout_ms * 1000;
 }
 
+/* ---- connecting and disconnecting ------------------------------------------------------------ */
+
 /* Closes the connection, and forgets all state that depends on the session or the server:
  * notifications, prepared statements and the remembered index positions (marks). */
 void jobq__pgsql_disconnect(pgsql_store *store)
@@ -39,7 +40,10 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     jobq__pgsql_reset_marks(store);
 }
 
-/* Detects a pooler, and sets a safe search path unless other clients may use the same session. */
+/* Sets store->pooled if `listen=false` is set or a pooler is detected. A pooler invents the process
+ * id in the handshake (PQbackendPID), so that differs from the real one, which the query returns.
+ *
+ * If neither applies, no other client uses the session, so the query sets a safe search path. */
 static int init_session(pgsql_store *store)
 {
     enum { PID, BACKEND_START, COLUMNS };
@@ -53,6 +57,8 @@ static int init_session(pgsql_store *store)
     rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
+    /* Identify the server process for terminate_lost_backend. Behind a pooler it also serves other
+     * clients and must not be terminated, so the pid is 0. */
     store->pid = row[PID] == PQbackendPID(store->conn) ? row[PID] : 0;
     store->backend_start_us = row[BACKEND_START];
     store->pooled = !store->config->listen || store->pid == 0;
@@ -86,31 +92,34 @@ static int terminate_lost_backend(pgsql_store *store)
     return 0;
 }
 
-static int configure(pgsql_store *store, bool may_create)
+/* Prepares a new connection for use, and checks the version of the tables. */
+static int configure(pgsql_store *store, bool may_migrate)
 {
     int rc;
 
     if (PQsetnonblocking(store->conn, 1) != 0)
         return jobq__pgsql_connection_error(store, /* in_doubt */ false);
     rc = init_session(store);
-    if (rc == 0 && store->lost_pid)
+    if (rc == 0 && store->lost_pid) /* set by client/call.c when a reply is lost */
         rc = terminate_lost_backend(store);
     if (rc < 0)
         return rc;
-    return jobq__pgsql_check_schema(store, store->config->migrate || may_create);
+    return jobq__pgsql_check_schema(store, store->config->migrate || may_migrate);
 }
 
-static int connect_store(pgsql_store *store, bool may_create)
+static int connect_store(pgsql_store *store, bool may_migrate)
 {
     int rc = jobq__pgsql_dial(store);
 
     jobq__pgsql_restart_deadline(store);
     if (rc == 0)
-        rc = configure(store, may_create);
+        rc = configure(store, may_migrate);
     if (rc < 0)
         store->broken = true;
     return rc < 0 ? jobq__pgsql_leave(store, rc) : 0;
 }
+
+/* ---- beginning and ending an operation ------------------------------------------------------- */
 
 /* Reads the pending input of an idle connection, which is either a notification or the server
  * closing the connection. Returns true in the latter case. */
@@ -126,14 +135,14 @@ static bool is_connection_closed(pgsql_store *store)
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
-/* Connects if necessary, and starts the operation's timeout. `may_create` allows a new connection
+/* Connects if necessary, and starts the operation's timeout. `may_migrate` allows a new connection
  * to create or upgrade the tables even if the option `migrate` is off. */
-static int enter(pgsql_store *store, bool may_create)
+static int enter(pgsql_store *store, bool may_migrate)
 {
     if (store->conn && is_connection_closed(store))
         jobq__pgsql_disconnect(store);
     if (!store->conn) {
-        int rc = connect_store(store, may_create);
+        int rc = connect_store(store, may_migrate);
 
         if (rc < 0)
             return rc;
@@ -144,7 +153,7 @@ static int enter(pgsql_store *store, bool may_create)
 
 int jobq__pgsql_enter(pgsql_store *store)
 {
-    return enter(store, /* may_create */ false);
+    return enter(store, /* may_migrate */ false);
 }
 
 int jobq__pgsql_leave(pgsql_store *store, int rc)
@@ -159,13 +168,15 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
     return rc;
 }
 
-/* Creates or upgrades the schema. config->migrate is set for the automatic call at a store's first
- * use, which does nothing if the version is current. The caller clears it for `jobqueue migrate`,
- * which also restores missing functions. */
+/* Creates or upgrades the schema. Here, config->migrate tells the two callers apart:
+ * - True: the automatic migration at a store's first use. It does nothing if the version is
+ *   current.
+ * - False: an explicit `jobqueue migrate`, during which jobq__store_schema clears the option. It
+ *   always runs, so that it also restores missing functions. */
 int jobq__pgsql_schema(void *handle)
 {
     pgsql_store *store = handle;
-    int rc = enter(store, /* may_create */ true);
+    int rc = enter(store, /* may_migrate */ true);
 
     if (rc < 0)
         return rc;

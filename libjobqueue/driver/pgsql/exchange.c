@@ -89,10 +89,10 @@ static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_e
  * transaction has locked. If there are any, the caller must not mistake the queues for empty. */
 static int check_for_locked_jobs(pgsql_store *store, jobq_exchange *exchange, size_t queue_count)
 {
-    const int rc =
-        jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);
+    const int rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count,
+                                            &exchange->ready_jobs_locked);
 
-    if (exchange->skipped_locked)
+    if (exchange->ready_jobs_locked)
         exchange->exhausted = false;
     return rc;
 }
@@ -135,7 +135,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     PQclear(res);
     if (rc < 0 || reserved_any)
         return rc;
-    if (wants_jobs && exchange->want_skipped_locked)
+    if (wants_jobs && exchange->want_ready_jobs_locked)
         return check_for_locked_jobs(store, exchange, queue_count);
     return rc;
 }

@@ -134,7 +134,7 @@ static int read_row(const PGresult *res, int row, jobq_kv_read *read)
     }
 }
 
-/* Sets the output fields of `read`. The first row is a summary. If it says `busy`, another process
+/* Sets the output fields of `read`. The first row is a summary. If it says "busy", another process
  * has the claim and no rows follow. */
 static int read_result(const PGresult *res, jobq_kv_read *read)
 {
@@ -144,11 +144,11 @@ static int read_result(const PGresult *res, jobq_kv_read *read)
     if (PQntuples(res) < 1)
         return malformed_result("kv_read");
     summary = jobq__pgsql_array(res, 0, PG_KV_NUMBERS);
-    read->busy = jobq__pgsql_array_int(&summary) != 0;
+    read->claim_refused = jobq__pgsql_array_int(&summary) != 0;
     read->now_ms = jobq__pgsql_array_int(&summary);
     read->entries = read->arrivals = NULL;
     read->entry_count = read->arrival_count = 0;
-    if (read->busy)
+    if (read->claim_refused)
         return 0;
     read->wake_at_ms = jobq__pgsql_array_int(&summary);
     read->flags = (uint8_t)jobq__pgsql_array_int(&summary);

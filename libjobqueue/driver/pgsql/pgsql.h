@@ -127,10 +127,10 @@ enum {
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
-    bool valid;                /* false until the queue's first full scan */
+    bool had_full_scan;        /* until then, the marks are not used */
     bool may_have_jobs;        /* the last exchange reserved jobs here, or skipped the queue */
     int64_t epoch;             /* the server increments its copy to invalidate the marks */
-    int64_t full_scan_us;      /* monotonic time of the last full scan */
+    int64_t full_scan_at_us;   /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
     int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS]; /* the mark of each rank */
 } pgsql_marks;
@@ -172,9 +172,9 @@ typedef struct pgsql_store {
     /* scan_start.c. The due mark is the time up to which all due and expired jobs have been
      * handled. */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
-    size_t queue_marks_created;            /* includes entries that were evicted since */
-    int64_t due_mark;                      /* -1 = none */
-    int64_t due_scan_us, due_scan_cost_us; /* time and duration of the last full due scan */
+    size_t queue_marks_created; /* includes entries that were evicted since */
+    int64_t due_mark;           /* -1 = none */
+    int64_t full_due_scan_at_us, full_due_scan_cost_us; /* of the last such scan */
 
     /* wait.c: the row in the `listener` table. */
     int64_t listener_key;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers where the scans of the `ready` and `delayed` indexes can start.
+ * Remembers where the scans of the `ready` and `delayed` indexes can start. The scans themselves
+ * run on the server, in the stored functions of sql/functions/.
  *
  * A deleted row stays in the index until vacuum removes it, which an old open transaction can
  * prevent. A fetch that started at the beginning (a full scan) would step over all these rows. It
@@ -14,23 +15,25 @@
  *    increments a counter, the queue's epoch, and ignores marks that are sent with an older epoch.
  * 2. Its push is slow to commit: job A is inserted before B, but becomes visible only after B was
  *    taken. The epoch does not change. The marks stay LAG_MS behind the clock to cover short
- *    delays. For longer ones, a full scan runs every RESCAN_US, and whenever a scan from the marks
- *    finds too few jobs. These full scans use at most 1/RESCAN_COST_FACTOR of the time.
+ *    delays. For longer ones, a full scan runs every RESCAN_INTERVAL_US, and whenever a scan from
+ *    the marks finds too few jobs. These "rescans" use at most 1/RESCAN_COST_FACTOR of the time.
  */
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
 
-enum { LAG_MS = 1000, RESCAN_US = 2000000, RESCAN_COST_FACTOR = 20 };
+enum { LAG_MS = 1000, RESCAN_INTERVAL_US = 2000000, RESCAN_COST_FACTOR = 20 };
 enum { BEGINNING = -1 };   /* a mark that lies before all jobs */
 enum { STALE_EPOCH = -1 }; /* never current, so the server ignores the marks */
+
+/* ---- the connection's cache of marks --------------------------------------------------------- */
 
 void jobq__pgsql_reset_marks(pgsql_store *store)
 {
     store->queue_marks_created = 0;
     store->due_mark = BEGINNING;
-    store->due_scan_us = store->due_scan_cost_us = 0;
+    store->full_due_scan_at_us = store->full_due_scan_cost_us = 0;
 }
 
 /* Finds or creates a queue's marks. Returns NULL if the name is too long. */
@@ -57,9 +60,11 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
     return marks;
 }
 
+/* ---- before a fetch -------------------------------------------------------------------------- */
+
 static int64_t time_since_full_scan_us(const pgsql_marks *marks, int64_t now_us)
 {
-    return now_us - marks->full_scan_us;
+    return now_us - marks->full_scan_at_us;
 }
 
 /* Returns whether another full scan is affordable. After one that took 5 ms, for example, the next
@@ -71,9 +76,10 @@ static bool may_rescan(const pgsql_marks *marks, int64_t now_us)
 
 static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
 {
-    if (!marks->valid) /* the queue has not had its first full scan */
+    if (!marks->had_full_scan)
         return true;
-    return time_since_full_scan_us(marks, now_us) >= RESCAN_US && may_rescan(marks, now_us);
+    return time_since_full_scan_us(marks, now_us) >= RESCAN_INTERVAL_US &&
+           may_rescan(marks, now_us);
 }
 
 /* Returns how the server is to scan a queue:
@@ -118,7 +124,7 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     for (size_t i = 0; i < count; i++) {
         const pgsql_marks *marks = jobq__pgsql_get_marks(store, queues[i]);
 
-        queue_marks[i] = marks ? *marks : (pgsql_marks){.valid = false};
+        queue_marks[i] = marks ? *marks : (pgsql_marks){.had_full_scan = false};
         jobq__pgsql_append_int(args, must_rescan(&queue_marks[i], now_us) ? STALE_EPOCH
                                                                           : queue_marks[i].epoch);
     }
@@ -128,13 +134,16 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     add_positions(args, queue_marks, count);
 }
 
-/* `cost_us` is the duration of a full scan, or -1 after a scan from the marks. */
+/* ---- after a fetch --------------------------------------------------------------------------- */
+
+/* Saves what the server has reported about a queue: its current epoch, and how long the full scan
+ * took. `cost_us` is -1 if no full scan ran. */
 void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
 {
     if (cost_us >= 0) {
-        marks->full_scan_us = jobq__clock_mono_us();
+        marks->full_scan_at_us = jobq__clock_mono_us();
         marks->full_scan_cost_us = cost_us;
-        marks->valid = true;
+        marks->had_full_scan = true;
     }
     marks->epoch = epoch;
 }
@@ -159,14 +168,15 @@ void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
-/* Returns where a scan of delayed jobs starts: at the due mark, the time up to which all due jobs
- * have been handled. When it is time for a full scan, this resets the mark. */
+/* A "due scan" looks for delayed jobs whose time has come. It has one mark for all queues: the time
+ * up to which all due jobs have been handled. This returns that mark, after resetting it if it is
+ * time for a full scan. */
 int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 {
-    const int64_t since_full_scan_us = jobq__clock_mono_us() - store->due_scan_us;
-    const int64_t min_interval_us = store->due_scan_cost_us * RESCAN_COST_FACTOR;
+    const int64_t since_full_scan_us = jobq__clock_mono_us() - store->full_due_scan_at_us;
+    const int64_t min_interval_us = store->full_due_scan_cost_us * RESCAN_COST_FACTOR;
 
-    if (since_full_scan_us >= jobq__max(min_interval_us, RESCAN_US))
+    if (since_full_scan_us >= jobq__max(min_interval_us, RESCAN_INTERVAL_US))
         store->due_mark = BEGINNING;
     return store->due_mark;
 }
@@ -176,9 +186,9 @@ int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us, bool all_handled,
                               int64_t now_ms)
 {
-    if (mark < 0) { /* it was a full scan */
-        store->due_scan_us = jobq__clock_mono_us();
-        store->due_scan_cost_us = cost_us;
+    if (mark < 0) { /* it started at BEGINNING, so it was a full scan */
+        store->full_due_scan_at_us = jobq__clock_mono_us();
+        store->full_due_scan_cost_us = cost_us;
     }
     if (all_handled)
         store->due_mark = now_ms - LAG_MS;

@@ -121,9 +121,9 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
 
     params->now_ms = jobq__redis_next_int(&iter);
     /* If another process has the claim, the script reads nothing and returns only the time. */
-    params->busy = iter.array->count == 1;
+    params->claim_refused = iter.array->count == 1;
     params->entry_count = params->arrival_count = 0;
-    if (params->busy)
+    if (params->claim_refused)
         return 0;
 
     params->wake_at_ms = jobq__redis_next_int(&iter);     /* when the coordinator must next run */

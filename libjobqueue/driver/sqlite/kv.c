@@ -130,8 +130,8 @@ static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
 
     params->now_ms = jobq__sqlite_clock_ms(store);
     rc = read_state(store, params->queue, /* create */ params->claim != 0, params->now_ms, &queue);
-    params->busy = must_wait_for_claim(params, &queue);
-    if (rc < 0 || params->busy)
+    params->claim_refused = must_wait_for_claim(params, &queue);
+    if (rc < 0 || params->claim_refused)
         return rc;
 
     if (params->claim)
@@ -165,8 +165,8 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
          * its commit. claim_and_read checks again under the lock. */
         params->now_ms = jobq__sqlite_clock_ms(store);
         rc = read_state(store, params->queue, /* create */ false, params->now_ms, &queue);
-        params->busy = must_wait_for_claim(params, &queue);
-        if (rc < 0 || params->busy)
+        params->claim_refused = must_wait_for_claim(params, &queue);
+        if (rc < 0 || params->claim_refused)
             return jobq__sqlite_leave(store, rc);
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     }

@@ -180,6 +180,6 @@ int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
     fetch->now_ms = second_fetch.now_ms;
     fetch->next_due_ms = second_fetch.next_due_ms;
     fetch->exhausted = second_fetch.exhausted;
-    fetch->skipped_locked = second_fetch.skipped_locked;
+    fetch->ready_jobs_locked = second_fetch.ready_jobs_locked;
     return rc;
 }

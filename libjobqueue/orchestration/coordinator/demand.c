@@ -43,7 +43,7 @@ static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
  * occupy a place in its limit while it waits behind them. */
 static uint8_t min_priority_to_admit(const jobq_record *last)
 {
-    return last && !jobq__group_is_visible(last->group) ? last->priority : 0;
+    return last && !jobq__group_is_user_defined(last->group) ? last->priority : 0;
 }
 
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)

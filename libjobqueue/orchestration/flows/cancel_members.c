@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels the jobs ("members") of a chain, batch or graph that has been stopped: removes the
- * waiting ones, and asks the running ones to stop. No member can start meanwhile (start_check.h).
+ * Cancels the jobs ("members") of a flow (a chain, batch or graph) that has been stopped: removes
+ * the waiting ones, and asks the running ones to stop. None can start meanwhile (start_check.h).
  *
- * A flow keeps no list of its jobs, but a member's id can be computed from the flow's id, the
- * member's index and its queue. Therefore:
+ * A flow can be too large to cancel at once, and it keeps no list of its jobs. However, a member's
+ * id can be computed from the flow's id, the member's index and its queue. Therefore:
  *
  * 1. jobq__cancel_members_start sends a `cancellation` to each queue that the flow uses.
- * 2. That queue saves it in a timer that is due at once.
- * 3. The worker that handles the timer (advance.c) calls jobq__cancel_members_continue, which
- *    computes one id after another and cancels the job if the queue has it. When its time is up, it
- *    saves its position in a new timer.
+ * 2. That queue saves it in a timer, a stored task that any of its workers runs when it is due.
+ * 3. The worker (advance.c) calls jobq__cancel_members_continue, which computes one id after
+ *    another and cancels the job if the queue has it. When its time is up, it saves its position in
+ *    a new timer.
+ *
+ * Both functions get an `updater`: the transaction and the time budget with which a worker updates
+ * the flows of one queue.
  */
 #include "orchestration/flows/cancel_members.h"
 
@@ -24,10 +27,12 @@ enum { LOCKED_RETRY_MS = 1000 };
 
 /* The progress of cancelling one flow's members in one queue. */
 typedef struct {
-    jobq_slice flow;         /* its id */
-    jobq_slice parent_queue; /* if the members are child jobs, the queue of their parent */
-    int64_t created;         /* how many members the flow was created with */
-    int64_t added;           /* how many were added while it ran */
+    jobq_slice flow; /* its id */
+    /* A handler can start "child jobs" and wait for them, and they form a flow too. For such a
+     * flow, this is the queue of the parent job. For any other, its pointer is NULL. */
+    jobq_slice parent_queue;
+    int64_t created; /* how many members the flow was created with */
+    int64_t added;   /* how many were added while it ran */
     /* The range that remains. It starts in the middle of the flow and wraps around: with 10 members
      * of which 4 have ended, positions 4 to 13 stand for members 4 to 9 and 0 to 3. */
     int64_t position, end;
@@ -49,12 +54,12 @@ static jobq_slice encode_cancellation(jobq__txn *txn, const cancellation *progre
     return jobq__txn_encoded(txn);
 }
 
-/* Decodes a timer's payload (`subject`). Returns false if it is invalid. */
-static bool decode_cancellation(jobq_slice subject, cancellation *progress)
+/* Decodes a timer's payload. Returns false if it is invalid. */
+static bool decode_cancellation(jobq_slice timer_payload, cancellation *progress)
 {
     int64_t *const numbers[] = {&progress->created, &progress->added,   &progress->position,
                                 &progress->end,     &progress->is_hard, &progress->keep_dead_ms};
-    jobq__decoder in = jobq__decoder_of(subject);
+    jobq__decoder in = jobq__decoder_of(timer_payload);
 
     jobq__decode_byte(&in); /* JOBQ__TASK_CANCEL_MEMBERS */
     progress->flow = jobq__decode_bytes(&in);
@@ -66,9 +71,11 @@ static bool decode_cancellation(jobq_slice subject, cancellation *progress)
            progress->end - progress->position <= progress->created + progress->added;
 }
 
+/* Step 1. `summary` is the flow's state, which the updater's queue stores. */
 void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary)
 {
-    /* Members run roughly in order, so those that are about to start are cancelled first. */
+    /* Members run roughly in order. Starting after the finished ones thus cancels first those that
+     * are about to run. */
     const int64_t finished = jobq__max(summary->done + summary->failed + summary->skipped, 0);
     const cancellation progress = {.flow = summary->id,
                                    .parent_queue = summary->parent.p ? updater->txn->queue
@@ -87,6 +94,7 @@ void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_su
         jobq__updater_route_event(updater, &event);
 }
 
+/* Saves the progress in a timer that is due at `at_ms`. */
 static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at_ms)
 {
     jobq__timer_set(txn,
@@ -107,7 +115,8 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
     int rc;
 
     jobq__member_id(progress->flow, index, txn->queue, id);
-    /* This is not part of the commit, but repeating it after a lost commit does no harm. */
+    /* This takes effect at once, outside `txn`. If `txn` then fails to save the position, the job
+     * is cancelled a second time, which does no harm. */
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), progress->is_hard,
                              /* may_delete */ !progress->parent_queue.p, progress->keep_dead_ms,
                              &job);
@@ -124,14 +133,14 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
     if (rc == JOBQ_ENOTFOUND || rc == JOBQ_EBUSY)
         jobq__error_clear();
     else
-        jobq__txn_fail(txn, rc);
+        jobq__txn_fail(txn, rc); /* does nothing unless rc is an error */
 }
 
-/* Whether the cancellation can end, because the flow is running again or has no members left.
+/* Whether the cancellation can end early, because the flow is running again or has no members left.
  *
- * Only one queue stores the flow's state. Any other queue finds none, and gets false. For child
- * jobs that would be wrong, because a retried parent can resume the flow, so their state is always
- * read from the parent's queue. */
+ * Only one queue stores the flow's state. The other queues find none, and simply try all ids. That
+ * is unsafe for child jobs: if their parent is retried meanwhile, the flow resumes, and its jobs
+ * must no longer be cancelled. Their flow's state is therefore read from the parent's queue. */
 static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
 {
     jobq__flow_summary summary;
@@ -147,12 +156,13 @@ static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
     return result;
 }
 
-void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice subject)
+/* Step 3. `timer_payload` is an encoded `cancellation`. */
+void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice timer_payload)
 {
     jobq__txn *txn = updater->txn;
     cancellation progress;
 
-    if (!decode_cancellation(subject, &progress) || is_obsolete(txn, &progress))
+    if (!decode_cancellation(timer_payload, &progress) || is_obsolete(txn, &progress))
         return;
     for (; progress.position < progress.end && jobq__updater_has_time(updater); progress.position++)
         cancel_member(txn, &progress);

@@ -2,7 +2,7 @@
  *
  * Cancels the jobs ("members") of a flow (a chain, batch or graph) that was cancelled or abandoned.
  * A flow can be large, so the work is spread over several transactions. In between, its progress is
- * saved in the payload (`subject`) of a stored timer.
+ * saved in the payload of a stored timer.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H
 #define JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H
@@ -13,6 +13,6 @@
 void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary);
 /* Cancels more members, from the progress in a due timer. It reads the flow's state from the
  * transaction, so the caller must have written its changes to that state first. */
-void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice subject);
+void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice timer_payload);
 
 #endif

@@ -571,7 +571,7 @@ int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
      * must still be able to send the event that stops the flow. */
     txn.commit.helps_to_drain = true;
     jobq__flow_event_encode(&list.events, event);
-    jobq__event_list_append(&list, &txn);
+    jobq__event_list_flush(&list, &txn);
     rc = jobq__txn_commit(&txn);
     jobq__buf_free(&list.events);
     jobq__txn_free(&txn);

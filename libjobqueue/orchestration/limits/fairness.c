@@ -7,20 +7,13 @@
  * inversely proportional to its weight. Groups with the weights 2 and 1 thus get two jobs and one
  * job out of every three.
  *
- * The queue's "clock" is the latest turn that has been served. A "place" is a position in the
- * serving order: a turn, with the group's name to break ties.
- *
- * admission.c calls jobq__admit_fairly once per "round" (one transaction of the queue's background
- * work) with the groups that it has loaded. They are put into a min-heap by place, and the root is
- * served until the worker has enough jobs or the limits are full. There are two ways to serve:
+ * admission.c calls jobq__admit_fairly, at the end of this file, once per "round" (one transaction
+ * of the queue's background work). It puts the groups into a min-heap by turn, and serves the root
+ * until the worker has enough jobs or the limits are full. There are two ways to serve:
  *
  * - By count, the usual way. The store is only told how many jobs of each group to admit.
  * - By peeking. The first jobs of each group, its "candidates", are read and chosen one by one.
- *   This is needed for priorities, and for limits on a job name, tag or argument ("selectors").
- *
- * Selectors divide a group into "lanes" (lanes.h). With a limit on the job name "export", a
- * customer's exports wait in a lane of their own, so that they do not hold up the customer's other
- * jobs. Those stay in the lane `base`, which is the head of the group's list of lanes.
+ *   This is needed for priorities, and for limits that apply only to some of a group's jobs.
  */
 #include "orchestration/limits/fairness.h"
 
@@ -35,8 +28,8 @@ enum { BASE_STRIDE = 720720 };
 /* A group that may be able to run a job. */
 typedef struct {
     jobq__group_state *state;
-    jobq__place place;
-    bool has_admitted;            /* this round has admitted one of its jobs */
+    jobq__place place; /* its position in the serving order: a turn, and its name for ties */
+    bool has_admitted; /* this round has admitted one of its jobs */
     jobq__candidates *candidates; /* NULL unless the round has peeked at its jobs */
 } eligible_group;
 
@@ -49,19 +42,23 @@ typedef struct {
     int64_t demand;                /* how many more jobs to admit */
 } stride_scheduler;
 
-/* ---- places ---------------------------------------------------------------------------------- */
+/* ---- turns ----------------------------------------------------------------------------------- */
 
 static int64_t stride(const jobq__group_state *group)
 {
     return BASE_STRIDE / group->usage.rule.weight;
 }
 
-/* Keeps a group from saving up turns while it cannot run. A group that was not runnable resumes at
- * the clock. A new group starts one stride later, because a stream of short-lived groups could
- * otherwise stop the clock and starve the others. */
+/* Keeps a group from saving up turns while it cannot run. `clock` is the latest turn that the queue
+ * has served. A group that stopped at turn 10 while the others went on to 500 would have the queue
+ * to itself, so it resumes at 500.
+ *
+ * A new group starts one stride later, because a stream of short-lived groups could otherwise stop
+ * the clock and starve the others. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
-    const bool is_new = !group->was_active;
+    const bool is_new = !group->was_active; /* the store had no state for it */
+    /* runnable_turn is its position in the stored index of runnable groups, or 0 if it has none. */
     const bool was_runnable = group->runnable_turn != 0;
 
     if (is_new)
@@ -70,6 +67,7 @@ void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
         group->turn = clock;
 }
 
+/* Gives a turn back to a group whose admitted job was blocked again before it could run. */
 void jobq__turn_refund(jobq__group_state *group)
 {
     if (group->turn > stride(group))
@@ -82,8 +80,18 @@ static bool is_before(jobq__place a, jobq__place b)
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
 }
 
-/* Whether the lane was waiting and can now run. lane->turn is the turn when its wait began, or
- * 0, and stored_condition is what it waited for. */
+/* ---- lanes that wait for a limit ------------------------------------------------------------- */
+
+/* A limit can be restricted to the jobs with a certain name, tag or argument, its "selector".
+ * With a limit on the name "export", a customer's exports wait in a list of their own, a "lane"
+ * (lanes.h), so that they do not hold up the customer's other jobs. Those stay in the lane `base`,
+ * which is the head of the group's list of lanes.
+ *
+ * jobq__selectors_room returns how many more jobs the limits of a lane allow. */
+
+/* Whether the lane was waiting and can now run. A waiting lane remembers the turn at which its wait
+ * began (lane->turn, otherwise 0), and the limits or priority that held it back
+ * (stored_condition). */
 static bool has_finished_waiting(const stride_scheduler *self, const jobq__lane *lane)
 {
     return lane->turn > 0 && jobq__condition_holds(&self->queue->lanes, lane->stored_condition,
@@ -169,7 +177,7 @@ static void build_heap(stride_scheduler *self, jobq__group_state *groups, size_t
     qsort(self->eligible, self->count, sizeof(eligible_group), compare_places);
     for (eligible_group *group = self->eligible; group < self->eligible + self->count; group++) {
         self->heap[self->heap_count++] = group;
-        if (!jobq__group_is_visible(group->state->name))
+        if (!jobq__group_is_user_defined(group->state->name))
             self->default_group = group;
     }
 }
@@ -219,7 +227,8 @@ static eligible_group *find_next_group(stride_scheduler *self)
 
 /* ---- peeking --------------------------------------------------------------------------------- */
 
-/* Whether the jobs themselves must be read, because counting them is not enough. */
+/* Whether the jobs themselves must be read, because counting them is not enough. A lookahead above
+ * 0 means that the last round met jobs that could not start (see finish_candidates). */
 static bool must_peek(const stride_scheduler *self)
 {
     /* Jobs below min_priority must stay blocked, because more urgent jobs are already ready. Also,
@@ -289,6 +298,7 @@ static void finish_candidates(stride_scheduler *self)
 
 /* ---- admitting ------------------------------------------------------------------------------- */
 
+/* Returns the flags that are stored with an admitted job, and say which kinds of limit count it. */
 static uint8_t admission_flags(const stride_scheduler *self, const jobq__group_state *group,
                                const jobq__lane *lane)
 {
@@ -320,6 +330,8 @@ static void admit_candidate(stride_scheduler *self, eligible_group *group,
 {
     candidate->is_admitted = true;
     admit_from_lane(self, group, candidate->lane);
+    /* The worker uses admitted_priority to give back the less urgent jobs that it has
+     * prefetched. */
     if (group == self->default_group && candidate->job.priority > self->round->admitted_priority)
         self->round->admitted_priority = candidate->job.priority;
 }
@@ -377,6 +389,7 @@ static void serve_by_count(stride_scheduler *self, eligible_group *group)
     admit_from_lane(self, group, &group->state->base);
 }
 
+/* Asks the store to make the chosen number of jobs ready in each of the group's lanes. */
 static void add_admissions_to_commit(const stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__txn *txn = self->round->txn;
@@ -395,6 +408,8 @@ static void add_admissions_to_commit(const stride_scheduler *self, const jobq__g
         }
 }
 
+/* Admits up to round->demand jobs. A queue can have more groups than a round loads, so `groups` is
+ * complete only up to the place `last_loaded` in the serving order. */
 void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
                         size_t group_count, jobq__place last_loaded)
 {

@@ -369,7 +369,7 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
 {
     /* Jobs without a group are in a hidden default group. Every round loads that group, and so
      * finds its lanes without keys. */
-    const bool needs_keys = jobq__group_is_visible(group);
+    const bool needs_keys = jobq__group_is_user_defined(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {
         const bool is_waiting = lane->has_jobs && jobq__lane_is_conditional(lane);

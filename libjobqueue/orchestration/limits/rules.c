@@ -173,7 +173,7 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group)
 {
     /* Jobs without a group wait in a hidden group, which not even the prefix "*" covers. */
-    if (jobq__rule_has_selector(item) || !jobq__group_is_visible(group))
+    if (jobq__rule_has_selector(item) || !jobq__group_is_user_defined(group))
         return false;
     if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
         return jobq__slice_compare(item->subject, jobq__slice(group.p, item->subject.n)) == 0;

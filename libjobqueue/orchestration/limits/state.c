@@ -275,7 +275,7 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
                             jobq__group_has_room(group));
     /* Jobs that were pushed without a group are in the default group, which users do not see. */
-    if (!jobq__group_is_visible(group->name))
+    if (!jobq__group_is_user_defined(group->name))
         queue->has_default_group = is_active;
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;

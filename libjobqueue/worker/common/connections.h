@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps children from sharing the application's connections. Two processes that use one connection
- * receive each other's replies.
+ * Keeps a worker's child processes from sharing the connections that the application opened before
+ * the fork, for example to its database. Two processes that use one connection receive each other's
+ * replies.
+ *
+ * A connection here is a connected stream socket. These sockets are assumed to be shared on
+ * purpose, and are left alone: datagram and listening sockets, socket pairs, the worker's output,
+ * and the addresses in the option shared_sockets.
  */
 #ifndef JOBQ_WORKER_COMMON_CONNECTIONS_H
 #define JOBQ_WORKER_COMMON_CONNECTIONS_H
@@ -9,15 +14,13 @@
 #include "util/buf.h"
 #include "worker/common/worker_state.h"
 
-/* Replaces each stream connection of this process by a socket whose peer has closed, without
- * sending anything. Clients react as they do to a server restart.
- *
- * These sockets are not changed: datagram and listening sockets, socket pairs, the worker's output,
- * and the addresses in the option shared_sockets. */
+/* Cuts this process off from its connections, as a forked child must before it runs jobs. Each is
+ * replaced by a socket whose peer has closed, so its client library reacts as to a server restart.
+ * Nothing is sent, so the parent's connection stays usable. */
 void jobq__connections_detach(const jobq_worker *worker);
-/* Marks the same connections close-on-exec instead. */
+/* Marks the connections close-on-exec, for a child that is about to execute the program anew. */
 void jobq__connections_close_on_exec(const jobq_worker *worker);
-/* Appends the addresses of the connections that detach would close, separated by ", ". */
+/* Appends the addresses of the connections for a message, as in "10.0.0.5:6379, /run/db.sock". */
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out);
 
 #endif

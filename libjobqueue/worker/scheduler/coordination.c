@@ -12,12 +12,10 @@
  * 3. jobq__coordination_run runs the rounds that are due. A round needs the queue's claim, a lock
  *    that expires. If another process has it, this worker tries again later.
  *
- * A job can also be ready although it needs an admission, for example if the limit was set after it
- * was pushed. The worker notices that when it fetches the job, and blocks it instead of running it.
+ * Two clocks are in use. Timers and claims (queue->status) are on the store's clock. The worker's
+ * own deadlines and scheduler->now_ms are on the monotonic clock.
  *
- * A worker with very many queues ignores the idle ones, and the others are "active" (active.h).
- * `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and store_now_ms is on
- * the store's clock.
+ * Throughout the file, `i` is an index into scheduler->queues.
  */
 #include "worker/scheduler/coordination.h"
 
@@ -37,14 +35,19 @@ enum {
     /* When to try again if another process has the claim. Usually its commit wakes this worker, or
      * the next exchange reports the release, long before that. */
     CLAIM_RETRY_MS = 50,
-    /* See holds_up_later_queues. */
+    /* The longest claim for which later queues wait (holds_up_later_queues). */
     MAX_CLAIM_WAIT_MS = 1000,
-    MAX_AWAITED_FAILURES = 3, /* after more, stop_when_empty no longer waits for a queue's round */
-    /* See timer_round_at. */
+    /* A worker with stop_when_empty waits for a pending round, unless more than this many have
+     * failed in a row. */
+    MAX_AWAITED_FAILURES = 3,
+    /* The longest time between rounds of a queue with a timer, and of a paused queue. */
     MAX_TIMER_WAIT_MS = 60000,
     MAX_PAUSED_WAIT_MS = 5000,
-    MAX_PERIODIC_ROUNDS = 8 /* in a row, so that jobs are dispatched in between */
+    /* The most rounds in a row for queues without known work, so that jobs start in between. */
+    MAX_PERIODIC_ROUNDS = 8
 };
+
+/* ---- the state of each queue ----------------------------------------------------------------- */
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
 {
@@ -91,6 +94,8 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
     return NULL;
 }
 
+/* ---- when the next round is due -------------------------------------------------------------- */
+
 /* Makes a round due now, as if one of the queue's timers had fired. */
 static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue)
 {
@@ -107,6 +112,7 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
+/* Whether a round is due, or could admit jobs that this worker wants. */
 static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -133,7 +139,7 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
 {
     const int64_t due_ms = queue->status.due_at_ms;
     const int64_t periodic_ms =
-        queue->round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
+        queue->last_round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
 
     if (due_ms == 0 && !is_paused)
         return 0;
@@ -142,8 +148,8 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
     return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
 }
 
-/* Returns the store time of the queue's next round, which is at least `store_now_ms`, or 0 for
- * never. */
+/* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or 0
+ * for never. A round waits for the end of this worker's backoff and of another process's claim. */
 static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -164,8 +170,10 @@ bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
            scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
 }
 
-/* Returns when the queue's status must be read again. An inactive queue is known to have no work,
- * so the status counts as fresh at the moment when the queue becomes active. */
+/* Returns the monotonic time at which the queue's status must be read again.
+ *
+ * A worker with very many queues ignores those that it knows to be idle, and the others are
+ * "active" (active.h). The status therefore counts as fresh when a queue becomes active. */
 static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
 {
     const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
@@ -174,8 +182,9 @@ static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
     return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
 }
 
-/* Tells policy.c when the next round and the next status poll are due, and whether a worker that
- * stops on empty queues must first wait for a round. */
+/* Fills the input from which policy.c chooses the worker's next action: when the next round and the
+ * next status poll are due (0 = never), and whether a worker that stops on empty queues must first
+ * wait for a round. */
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -187,8 +196,8 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
         const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
-        /* While jobs wait for children, rounds get at most a third of the time. */
-        const int64_t earliest_ms = queue->round_ended_ms + 2 * queue->round_duration_ms;
+        /* While fetched jobs wait to be dispatched, rounds get at most a third of the time. */
+        const int64_t earliest_ms = queue->round_ended_mono_ms + 2 * queue->round_duration_ms;
         int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
 
         if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
@@ -202,7 +211,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
     }
 }
 
-/* ---- exchanges ------------------------------------------------------------------------------- */
+/* ---- before an exchange ---------------------------------------------------------------------- */
 
 /* Keeps the queues that need a round from being ignored as idle. */
 void jobq__coordination_keep_active(jobq__scheduler *scheduler)
@@ -219,6 +228,7 @@ void jobq__coordination_keep_active(jobq__scheduler *scheduler)
     }
 }
 
+/* Whether the queue has jobs that only await a round, and its rounds are not failing. */
 bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -274,9 +284,11 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
         exchange->status = state->reports;
         exchange->queues = scheduler->active->queues;
         exchange->queue_count = scheduler->active->queue_count;
-        state->last_fetch_ms = 0;
+        state->last_fetch_ms = 0; /* lets the next exchange fetch again */
     }
 }
+
+/* ---- after an exchange ----------------------------------------------------------------------- */
 
 /* Whether the end of `job` may let a round admit a job that must run before the prefetched ones.
  * Suppose that only "report" jobs have a limit, which makes the queue SELECTIVE, and that they have
@@ -285,7 +297,7 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
 static bool may_unblock_urgent_job(const jobq__coordinated_queue *queue, const jobq_record *job)
 {
     return queue->status.flags & JOBQ_QUEUE_SELECTIVE && job && job->priority > 0 &&
-           !jobq__group_is_visible(job->group);
+           !jobq__group_is_user_defined(job->group);
 }
 
 /* Schedules a round if the write that was just made for a job (its "settlement") concerns the
@@ -329,8 +341,9 @@ static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchan
         return;
 
     queue->status = *report;
+    /* Some fetched jobs lack an admission (see the next section). If the fetch was full, the
+     * queue probably has more of them. */
     if (measured->to_block > 0) {
-        /* Some fetched jobs need an admission. If the fetch was full, more are probably ready. */
         scheduler->coordination->has_jobs_to_block = true;
         queue->must_block_ready_jobs |= exchange->out->count == exchange->want;
     }
@@ -351,6 +364,10 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
            !holds_up_later_queues(scheduler, exchange->queues[exchange->queue_count - 1]);
 }
 
+/* ---- ready jobs that need an admission ------------------------------------------------------- */
+
+/* Whether a fetched job must be moved to the state "blocked" instead of running. A job can be ready
+ * without having been admitted, for example if its limit was set after it was pushed. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, record->queue);
@@ -358,6 +375,7 @@ bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record
     return queue && jobq__job_must_block(record, queue->status.flags);
 }
 
+/* Makes the next jobq__coordination_run call block_ready_jobs for the queue. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -365,8 +383,6 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
     if (queue)
         queue->must_block_ready_jobs = true;
 }
-
-/* ---- rounds ---------------------------------------------------------------------------------- */
 
 /* Blocks one batch of ready jobs that are subject to a limit but were never admitted. Returns 0 or
  * an error code. The jobs are reserved and then returned, so after an error the worker must check
@@ -387,6 +403,9 @@ static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
     return rc < 0 ? rc : 0;
 }
 
+/* ---- running rounds -------------------------------------------------------------------------- */
+
+/* Logs that a round has skipped runs of the schedule `name`. */
 static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
 {
     jobq__scheduler *scheduler = user_data;
@@ -395,14 +414,16 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
-/* Runs no round of the queue for `ms`. `store_knows` means that the store has recorded the delay
- * too. If it has not, every wait on the store would end at once because a round is due, so the
- * worker polls meanwhile. */
+/* Runs no round of the queue for `ms`.
+ *
+ * An idle worker normally waits on the store, which wakes it when a round is due. Unless the delay
+ * is recorded there too (`is_stored`), each wait would end at once, so the worker polls
+ * meanwhile. */
 static void delay_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
-                         bool store_knows)
+                         bool is_stored)
 {
     queue->retry_at_ms = scheduler->now_ms + ms;
-    if (!store_knows && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
+    if (!is_stored && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
         scheduler->coordination->poll_until_ms = queue->retry_at_ms;
 }
 
@@ -463,7 +484,7 @@ static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_que
     queue->status = round->status;
     if (queue->must_block_ready_jobs)
         queue->status.due_at_ms = round->now_ms; /* come back at once for the next batch */
-    queue->round_store_ms = round->now_ms;
+    queue->last_round_store_ms = round->now_ms;
     queue->timer_distance_ms =
         round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
     queue->reported_ms = scheduler->now_ms;
@@ -498,9 +519,9 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     }
 
     jobq__scheduler_set_clock(scheduler, round.now_ms);
-    queue->round_ended_ms = scheduler->now_ms;
+    queue->round_ended_mono_ms = scheduler->now_ms;
     if (round.found_lock) /* another transaction has locked a job that the round needs */
-        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* store_knows */ false);
+        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_stored */ false);
     if (!round.committed) { /* another process has the claim */
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return true;
@@ -510,6 +531,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     return true;
 }
 
+/* Runs one round for each active queue whose round is due. */
 void jobq__coordination_run(jobq__scheduler *scheduler)
 {
     int rc = 0, periodic_rounds = 0;

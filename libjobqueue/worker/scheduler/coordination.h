@@ -17,16 +17,16 @@
 #include "worker/scheduler/state.h"
 
 typedef struct {
-    jobq_queue_status status;                  /* the latest that is known */
-    int64_t reported_ms;                       /* monotonic time of that status */
-    size_t demand;                             /* blocked jobs to admit in the next round */
-    uint8_t min_priority;                      /* admit no job with a lower priority */
-    int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
-    int64_t round_store_ms;     /* store time of this worker's last successful round, or 0 */
-    int64_t timer_distance_ms;  /* from then to the next timer, or 0 */
-    int failures;               /* consecutive failed rounds */
-    int64_t retry_at_ms;        /* monotonic; no round runs before it */
-    bool must_block_ready_jobs; /* the queue has a limit, and ready jobs that must be blocked */
+    jobq_queue_status status;                       /* the latest that is known */
+    int64_t reported_ms;                            /* monotonic time of that status */
+    size_t demand;                                  /* blocked jobs to admit in the next round */
+    uint8_t min_priority;                           /* admit no job with a lower priority */
+    int64_t round_duration_ms, round_ended_mono_ms; /* of the last round */
+    int64_t last_round_store_ms; /* store time of this worker's last successful round, or 0 */
+    int64_t timer_distance_ms;   /* from then to the next timer, or 0 */
+    int failures;                /* consecutive failed rounds */
+    int64_t retry_at_ms;         /* monotonic; no round runs before it */
+    bool must_block_ready_jobs;  /* the queue has a limit, and ready jobs that must be blocked */
 } jobq__coordinated_queue;
 
 typedef struct jobq__coordination {

@@ -182,9 +182,10 @@ static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_
     /* A fetch skips jobs that another transaction has locked, so an empty result does not prove
      * that the queues are empty. Finding out may cost a query. It is needed only if an empty result
      * could make the worker exit, or stop looking for a `failed` callback. */
-    exchange->want_skipped_locked = scheduler->input.limits.stop_when_empty ||
-                                    scheduler->input.limits.stop_when_empty_for_ms > 0 ||
-                                    (uses_hook_queues(scheduler) && scheduler->input.hooks.pending);
+    exchange->want_ready_jobs_locked =
+        scheduler->input.limits.stop_when_empty ||
+        scheduler->input.limits.stop_when_empty_for_ms > 0 ||
+        (uses_hook_queues(scheduler) && scheduler->input.hooks.pending);
 }
 
 static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
@@ -293,7 +294,7 @@ static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exc
     scheduler->input.hooks.poll |=
         fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
     jobq__scheduler_record_fetch(scheduler, /* empty */ fetched == 0 || exchange->exhausted,
-                                 exchange->skipped_locked);
+                                 exchange->ready_jobs_locked);
     jobq__active_record_fetch(scheduler, fetched);
     if (more_queues)
         jobq__scheduler_request_fetch(scheduler);

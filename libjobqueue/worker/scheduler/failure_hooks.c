@@ -234,7 +234,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
 
     scheduler->hooks->polled_ms = scheduler->now_ms;
     scheduler->input.hooks.poll = fetched >= exchange->want; /* there may be more */
-    if (exchange->skipped_locked) /* the fetch may have missed a hook because of a lock */
+    if (exchange->ready_jobs_locked) /* the fetch may have missed a hook because of a lock */
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
     else if (retry_is_due)
         continue_or_end_retry_wait(scheduler, promotion_due);

@@ -120,7 +120,7 @@ static bool over_max_time(const jobq__policy_input *input)
 /* An empty fetch is not conclusive if it skipped locked jobs, or if a second check is scheduled. */
 static bool is_confirmed_empty(const jobq__policy_input *input)
 {
-    return !input->fetch.skipped_locked && input->limits.confirm_empty_at_ms == 0;
+    return !input->fetch.ready_jobs_locked && input->limits.confirm_empty_at_ms == 0;
 }
 
 /* Whether the option `once`, stop_when_empty or stop_when_empty_for stops the worker for lack of

@@ -226,8 +226,9 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
  * paused, or while a listener of the application's `looping` event forbids (vetoes) new jobs. */
 static bool is_idle(const jobq__policy_input *input)
 {
-    const bool none_ready = input->fetch.vetoed || input->control.all_paused ||
-                            (jobq__policy_queues_are_empty(input) && !input->fetch.skipped_locked);
+    const bool none_ready =
+        input->fetch.vetoed || input->control.all_paused ||
+        (jobq__policy_queues_are_empty(input) && !input->fetch.ready_jobs_locked);
 
     return none_ready && input->jobs.assigned == 0 && input->jobs.prefetched == 0 &&
            input->jobs.unsettled == 0 && !input->fetch.round_pending;

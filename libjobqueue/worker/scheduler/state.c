@@ -46,10 +46,11 @@ void jobq__scheduler_request_fetch(jobq__scheduler *scheduler)
     scheduler->input.fetch.may_have_jobs = true;
 }
 
-void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted, bool skipped_locked)
+void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted,
+                                  bool ready_jobs_locked)
 {
     scheduler->input.fetch.store_empty = exhausted;
-    scheduler->input.fetch.skipped_locked = skipped_locked;
+    scheduler->input.fetch.ready_jobs_locked = ready_jobs_locked;
     scheduler->input.fetch.may_have_jobs = false;
 }
 

@@ -81,9 +81,10 @@ void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms
  * queues empty. */
 void jobq__scheduler_request_fetch(jobq__scheduler *scheduler);
 /* Call after fetching jobs (but not `failed` callbacks). It clears the request above. `exhausted`
- * means that the queues had no more jobs to give, and `skipped_locked` that the fetch got none
+ * means that the queues had no more jobs to give, and `ready_jobs_locked` that the fetch got none
  * because another transaction had locked them. */
-void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted, bool skipped_locked);
+void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted,
+                                  bool ready_jobs_locked);
 
 /* ---- statistics and logging ------------------------------------------------------------------ */
 

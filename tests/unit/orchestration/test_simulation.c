@@ -390,7 +390,7 @@ static int faulty_read(void *store, jobq_kv_read *read)
     const fault_kind fault = choose_fault();
     const int rc = fault == LOST_REQUEST ? 0 : sim.memory->kv_read(store, read);
 
-    if (rc == 0 && read->busy && !sim.coordinator)
+    if (rc == 0 && read->claim_refused && !sim.coordinator)
         pass_time(100); /* an API call would otherwise wait for the claim forever */
     return finish_call(fault, rc);
 }

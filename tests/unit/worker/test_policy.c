@@ -79,7 +79,8 @@ CHANGE(empty_but_unsettled, input->limits.stop_when_empty = true; input->jobs.un
 CHANGE(empty_but_due, input->limits.stop_when_empty = true; input->deadlines.maintain_at_ms = NOW)
 CHANGE(empty_but_not_fetched, input->limits.stop_when_empty = true;
        input->fetch.store_empty = false)
-CHANGE(empty_but_locked, input->limits.stop_when_empty = true; input->fetch.skipped_locked = true)
+CHANGE(empty_but_locked, input->limits.stop_when_empty = true;
+       input->fetch.ready_jobs_locked = true)
 CHANGE(empty_in_outage, input->limits.stop_when_empty = true; input->outage.failures = 1;
        input->outage.retry_at_ms = NOW + 500)
 CHANGE(empty_for_not_yet, input->limits.stop_when_empty_for_ms = 3000;

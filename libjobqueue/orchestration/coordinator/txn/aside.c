@@ -151,7 +151,7 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
     char printable[JOBQ__INPUT_TEXT_SIZE - LABELS_SIZE];
 
     /* A name that is empty or internal would tell the user nothing. */
-    if (!jobq__group_is_visible(parts.name)) {
+    if (!jobq__group_is_user_defined(parts.name)) {
         jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", parts.input_kind);
         return;
     }

@@ -173,7 +173,7 @@ static message message_of(const jobq_journal_entry *entry)
 
 /* Sends the events to the transaction's own queue, which needs no outbox: the commit itself appends
  * the message to the journal. It cannot be duplicated, so it has no source or number. */
-void jobq__event_list_append(jobq__event_list *list, jobq__txn *txn)
+void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn)
 {
     if (list->count > 0)
         jobq__txn_append(txn, drain_into_message(txn, list, jobq__slice(NULL, 0), /* number */ 0));

@@ -266,7 +266,7 @@ static int execute_read(jobq__txn *txn, jobq_kv_read *read)
     for (size_t i = 0; i < read->range_count; i++)
         read->ranges[i] = *txn->unread_ranges[i];
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, read));
-    if (!txn->error && !read->busy) /* busy: another process has the claim, so nothing was read */
+    if (!txn->error && !read->claim_refused) /* otherwise nothing was read */
         cache_read_results(txn, read);
     return txn->error;
 }
@@ -326,7 +326,7 @@ int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
     read->claim = (int64_t)(jobq__rng_u64() >> 1) | 1; /* positive, and never 0 */
     if (execute_read(txn, read) < 0)
         return txn->error;
-    if (read->busy)
+    if (read->claim_refused)
         return 0;
     txn->commit.claim = read->claim;
     txn->flags = txn->stored_flags = read->flags;

@@ -1,17 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- The exchange is one store call that settles a worker's finished jobs (stores their outcomes) and
--- reserves new ones. These queries read the store's status and reserve jobs, with separate
--- statements (status.c, reserve.c) or with one compound statement (fast_path.c).
+-- The queries with which a worker finds and reserves jobs. Most belong to the "exchange", the store
+-- call that settles a worker's finished jobs (stores their outcomes) and reserves new ones. The
+-- file has four sections:
 --
--- A job's primary key is `seq`. Reserving the job replaces the state in its column state_or_worker
--- by the key of the worker's record (FIRST_WORKER or higher), and sets `nonce` to a random number,
--- which the worker must present to settle it. If the worker's lease expires, the job is "rescued":
--- it becomes ready again, in STATE_RESCUED.
+-- 1. The store's status, which tells the worker what to do next (status.c).
+-- 2. Finding the queues that have work (watch.c).
+-- 3. Reserving with separate statements (reserve.c). Start here to see how a job is reserved.
+-- 4. The fast path, which does a whole exchange in one statement (fast_path.c).
 --
--- The status also tells a worker when to run a queue's "coordinator", the code that applies limits
--- and advances batches and chains. Its input is the "journal", a table of job events. One worker at
--- a time runs a "round" of it, under a lock that expires at `claimed_until`.
+-- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
+-- If that worker's lease expires, the job is "rescued": it becomes ready again, in STATE_RESCUED.
 --
 -- {x} inserts a constant or fragment of this file or common.sql, which explains the notation.
 
@@ -27,7 +26,8 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE due_state = {STATE_DELAYED} AND due >= 0)
 
 -- fragment: control_version
--- A counter of pauses, restarts and cancel requests, or CONTROL_READ_ONLY on a read-only server.
+-- A counter of pauses, restarts and cancel requests, which a worker rereads when the counter
+-- changes. A read-only server reports CONTROL_READ_ONLY instead.
 IF({is_read_only}, {CONTROL_READ_ONLY},
     IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
 
@@ -64,7 +64,9 @@ JSON_TABLE(CONVERT(:queue_list USING utf8mb4),
     '$[*]' COLUMNS (number FOR ORDINALITY, hex_name VARCHAR(258) PATH '$')) listed
 
 -- fragment: coordinators
--- The listed queues with the state of their coordinator.
+-- The listed queues with the state of their "coordinator", the code that applies limits and
+-- advances batches and chains. Its input is the "journal", a table of job events. One worker at a
+-- time runs a "round" of it, under a lock that expires at `claimed_until`.
 {listed_queues}
 LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed.hex_name)
 
@@ -106,7 +108,8 @@ SELECT {status_columns}, {any_ready}, {coordinator_columns}
 FROM {this_worker} CROSS JOIN {coordinators};
 
 -- name: queues_poll
--- Tells an idle worker whether there is anything to do, and how soon a delayed job is due.
+-- Tells an idle worker whether a job is ready, whether a coordinator must run, in how many ms the
+-- next delayed job is due, and the control version.
 -- params: queues, queue_list
 SELECT {any_ready}, {any_needs_round}, {next_delayed_due} - {now}, {control_version};
 
@@ -127,7 +130,8 @@ SELECT listed.number - 1 FROM {listed_queues}
 WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
 ORDER BY listed.number;
 
--- Where a row of work_page_get comes from. The first three are read WORK_PAGE_ROWS at a time.
+-- Where a row of work_page_get comes from. The first three are indexes that are read WORK_PAGE_ROWS
+-- at a time. Rows with SOURCE_UNPAGED come all at once, and do not affect the next page.
 -- constant: SOURCE_READY = 0
 -- constant: SOURCE_RESCUED = 1
 -- constant: SOURCE_JOURNAL = 2
@@ -135,10 +139,13 @@ ORDER BY listed.number;
 -- constant: WORK_PAGE_ROWS = 32
 
 -- name: work_page_get
--- Finds the queues that have work, a page at a time in order of name (watch.c). A row has the
--- queue, the ms until the work is due, the ms for which its coordinator stays locked, and SOURCE_*.
--- The first page, for which :after is empty, also has the queues whose coordinator must run within
--- :ahead ms.
+-- Finds the queues that have work, without a lookup for each idle queue. A page covers queues whose
+-- names sort after :after. The first page, for which :after is empty, also has the queues whose
+-- coordinator must run within :ahead ms. The columns are:
+-- - the queue
+-- - the ms until the work is due (0: now)
+-- - the ms for which another process has locked that work (0, less or NULL: not locked)
+-- - SOURCE_*
 -- params: after, ahead
 (SELECT queue, 0 AS due_in, 0 AS claimed_for, {SOURCE_READY}
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -161,8 +168,8 @@ UNION ALL
     AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead));
 
 -- name: listed_work_get
--- Returns the same columns as work_page_get for the listed queues, without the coordinators'
--- timers.
+-- Looks the listed queues up one by one, which is cheaper than paging if many queues have work.
+-- Returns the same columns as work_page_get, but ignores the coordinators' timers.
 -- params: queue_list
 SELECT UNHEX(listed.hex_name), 0, 0, {SOURCE_UNPAGED} FROM {listed_queues}
 WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
@@ -171,6 +178,12 @@ SELECT UNHEX(listed.hex_name), 0, c.claimed_until - {now}, {SOURCE_UNPAGED} FROM
 WHERE {listed_has_journal};
 
 -- ---- reserving with separate statements ---------------------------------------------------------
+
+-- In one transaction, ready_lock and rescued_lock lock and read the first jobs of a queue, and
+-- reserve_list or reserve_range assigns them to the worker. `seq` is a job's primary key.
+--
+-- A reserved job gets a `nonce`: its seq plus the random :nonce_base. The worker must present the
+-- nonce to settle the job, so a late outcome of an earlier reservation has no effect.
 
 -- name: running_list_set
 -- Records the jobs that the worker has started. They count as crashed if its lease expires.
@@ -236,6 +249,9 @@ WHERE {condition}
 
 -- ---- the fast path: the whole exchange in one statement (MariaDB only) --------------------------
 
+-- Read fast_exchange, at the end of the file, first. The fragments before it are its parts, and use
+-- its local variables (v_*).
+--
 -- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a settlement
 -- could not be applied, and DECLINED that the case needs separate statements.
 -- constant: FAST_PATH_OK = 0
@@ -243,11 +259,13 @@ WHERE {condition}
 -- constant: FAST_PATH_DECLINED = 2
 
 -- fragment: status_variables
+-- Receive status_columns and any_ready, in that order.
 v_now, v_worker, v_lease_valid, v_any_rescued, v_next_delayed, v_next_done_expiry,
 v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 
 -- fragment: can_settle
--- The job is reserved by this worker, and no other job waits for its unique key.
+-- The job is reserved by this worker, and no other job waits for its unique key. Workers' keys
+-- start at FIRST_WORKER, so the last test fails if this worker has no record (v_worker = 0).
 has_successor = 0 AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER}
 
 -- fragment: settle_each
@@ -299,11 +317,17 @@ BEGIN
 END;
 
 -- name: fast_exchange
--- Returns one result set of reserved jobs per queue, and then the status, with a row for each queue
--- in :queue_list if that is given.
+-- Settles :count jobs, and reserves up to :max_jobs from :queues, in one round trip. Returns one
+-- result set of reserved jobs per queue, and then FAST_PATH_* with the status.
 --
--- The lists :seqs, :nonces, :ops and :results have an element for each of the :count settlements.
--- :all_plain is true if :count > 0 and all are completions that need no journal entry.
+-- - :seqs, :nonces, :ops and :results are lists with an element for each settlement.
+-- - :all_plain is true if :count > 0 and all are completions that need no journal entry.
+-- - :max_bytes ends the reserving once the bodies have reached that size.
+-- - :running lists the jobs that the worker has started. NULL keeps the stored list.
+-- - :queue_list, unless NULL, asks for a status row for the coordinator of each listed queue.
+--
+-- The session variables @jobqueue_seqs (such as ",17,18") and @jobqueue_bytes collect the primary
+-- keys and the total size of the jobs to reserve.
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
 -- params: queue_list, seqs, nonces, count, all_plain, ops, results
 BEGIN NOT ATOMIC
