@@ -350,7 +350,7 @@ static bool should_erase_external_record(jobq__erasure *erasure, jobq_slice id)
 }
 
 /* Has the framework delete its records of the erased jobs. The records of the jobs in
- * `failed_with_match` go too: when a task of a Celery chain fails, for example, the records of the
+ * `error_copies` go too: when a task of a Celery chain fails, for example, the records of the
  * later tasks may contain its error. */
 static int erase_external_records(jobq__erasure *erasure)
 {
@@ -364,8 +364,8 @@ static int erase_external_records(jobq__erasure *erasure)
 
     for (size_t i = 0; i < erasure->derived.count && rc == 0; i++)
         rc = jobq__id_set_add(&ids, erasure->derived.ids[i]);
-    for (size_t i = 0; i < erasure->failed_with_match.count && rc == 0; i++)
-        rc = jobq__id_set_add(&ids, erasure->failed_with_match.ids[i]);
+    for (size_t i = 0; i < erasure->error_copies.count && rc == 0; i++)
+        rc = jobq__id_set_add(&ids, erasure->error_copies.ids[i]);
     for (size_t i = 0; i < erasure->matched.count && rc == 0; i++)
         if (should_erase_external_record(erasure, erasure->matched.ids[i]))
             rc = jobq__id_set_add(&ids, erasure->matched.ids[i]);

@@ -11,13 +11,16 @@
  * 3. Origins. A job that mentions user 42 has pushed a job that names nobody, and is that job's
  *    "origin". The pushed job could be anyone's, so the operator has to decide.
  *
- * Nothing is deleted here. The input is erasure->matched, the ids of the jobs that the operator's
- * filter has selected. The output is further sets of ids in `erasure`:
+ * Nothing is deleted here. erase.c first fills erasure->matched with the ids of the jobs that fit
+ * the operator's filter. It then calls jobq__erasure_examine_all, near the end of this file, which
+ * scans the store and fills further sets of ids in `erasure`:
  *
- *     kept[reason]       jobs that must stay
- *     derived            more jobs to erase
- *     undecided          the jobs of case 3
- *     failed_with_match  jobs whose records in the framework may quote an erased job's error
+ *     kept[reason]  jobs that must stay, even if they match
+ *     derived       jobs that must be erased too, because they hold data of matching jobs
+ *     undecided     the jobs of case 3
+ *     error_copies  jobs whose records in the framework may quote an erased job's error
+ *
+ * The ties between jobs are in their "context", key-value metadata that is set at the push.
  */
 #include "api/admin/erase_related.h"
 
@@ -30,7 +33,7 @@
 #include "core/job/origin.h"
 #include "payload/arguments.h"
 
-enum { MAX_NAMED_JOBS = 3 }; /* for each reason, so that all reasons fit into the message */
+enum { MAX_REPORTED_IDS = 3 }; /* for each reason, so that all reasons fit into the message */
 
 /* ---- whose job it is ------------------------------------------------------------------------- */
 
@@ -82,22 +85,27 @@ static bool names_someone_else(jobq__erasure *erasure, const jobq_info *job)
 
 /* ---- embedded jobs --------------------------------------------------------------------------- */
 
-/* The comparison of one holder's embedded jobs with the filter. The eraser passes each of them to
- * jobq_embedded_jobs_add. */
+/* A holder is examined in three steps, which share this state:
+ *
+ * 1. examine_embedded_jobs asks the eraser to unpack the holder's payload.
+ * 2. The eraser calls jobq_embedded_jobs_add for each job in it. That builds the job as if it were
+ *    pushed now, so that the ordinary filter can be applied to it.
+ * 3. decide_about_holder keeps the holder if the jobs belong to different people. */
 struct jobq_embedded_jobs {
     jobq__erasure *erasure;
     const jobq_info *holder;
-    jobq__selection selection;
+    jobq__selection selection; /* the parsed filter */
     jobq__buf origin; /* the holder's id and hashed arguments, which the embedded jobs inherit */
     /* The holder is dead and will be erased. When a task fails, Celery also stores its error as the
      * result of the rest of its chain and of its chord, so those results must be erased too. */
     bool erases_error_copies;
-    bool has_match, has_mismatch; /* among the embedded jobs compared so far */
+    bool embeds_match, embeds_others; /* whether any fits the filter, and any does not */
     int error;
 };
 
-/* Gives an embedded job the tags and origin that it would inherit when it is pushed, unless it
- * names an origin itself. With `own_kind_wins`, a job tagged user:43 does not inherit user:42. */
+/* A job inherits tags and an origin from the job that pushes it, and may match the filter only
+ * through those. This gives them to an embedded job (`message`), unless it names an origin itself.
+ * With `own_kind_wins`, a job tagged user:43 does not inherit user:42. */
 static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *message)
 {
     const jobq__header own = {.context = message->context, .context_count = message->context_count};
@@ -122,8 +130,8 @@ static int prepare_embedded_job(const jobq_embedded_jobs *jobs, jobq_message *me
     return rc;
 }
 
-/* Compares an embedded job with the filter, and sets `has_match` or `has_mismatch`. Returns 0 or an
- * error code. */
+/* Compares an embedded job with the filter, and sets `embeds_match` or `embeds_others`. Returns 0
+ * or an error code. */
 static int compare_embedded_job(jobq_embedded_jobs *jobs, const jobq_push *push)
 {
     jobq_info *job = jobq__info_from_push(push, JOBQ_DELAYED);
@@ -132,8 +140,8 @@ static int compare_embedded_job(jobq_embedded_jobs *jobs, const jobq_push *push)
     if (!job)
         return jobq__error_nomem();
     rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
-    jobs->has_match |= rc > 0;
-    jobs->has_mismatch |= rc == 0;
+    jobs->embeds_match |= rc > 0;
+    jobs->embeds_others |= rc == 0;
     if (rc > 0)
         rc = jobq__erasure_note_arguments(jobs->erasure, job);
     jobq_info_free(job);
@@ -150,7 +158,7 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
     rc = prepare_embedded_job(jobs, message, &push);
     /* The framework can have a record of the job only if it has already given the job an id. */
     if (rc == 0 && jobs->erases_error_copies && jobq__conf_is_set(message->options, id))
-        rc = jobq__id_set_add(&jobs->erasure->failed_with_match, push.id);
+        rc = jobq__id_set_add(&jobs->erasure->error_copies, push.id);
     jobs->error = rc < 0 ? rc : compare_embedded_job(jobs, &push);
 }
 
@@ -166,9 +174,9 @@ static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs 
 {
     const jobq_record *holder = jobs->holder->record;
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
-    const bool would_lose_others = jobs->has_mismatch && holder->state != JOBQ_DONE;
+    const bool would_lose_others = jobs->embeds_others && holder->state != JOBQ_DONE;
 
-    if (jobs->has_match) {
+    if (jobs->embeds_match) {
         /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is
          * erased with them. */
         if (is_container && !would_lose_others)
@@ -191,7 +199,8 @@ static jobq__selection selection_for_embedded(const jobq__erasure *erasure, bool
     jobq__selection selection = erasure->selection;
 
     selection.until_ms = 0; /* they have no push time to compare */
-    /* Any job of the same person may be erased with its holder, whatever its name. */
+    /* With a filter for the name Mail and user 42, the chain [Mail(42), Invoice(42)] may be erased.
+     * Invoice(42) must not count as someone else's job merely because of its name. */
     if (is_holder_selected)
         selection.filter.name = NULL;
     return selection;
@@ -209,7 +218,7 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
 
     jobs.erases_error_copies = is_selected && job->record->state == JOBQ_DEAD;
     if (jobs.erases_error_copies && chord.p)
-        jobs.error = jobq__id_set_add(&erasure->failed_with_match, chord);
+        jobs.error = jobq__id_set_add(&erasure->error_copies, chord);
 
     jobq__origin_write(&jobs.origin, job->record->id, &job->header, job->record->body);
     if (jobs.origin.failed)
@@ -225,14 +234,15 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
     return jobs.error < 0 ? jobs.error : decide_about_holder(erasure, &jobs, is_selected);
 }
 
-/* Decides whether the job must stay because of jobs that are embedded in it. */
+/* Decides whether the job must stay because of jobs that are embedded in it. `is_selected` says
+ * whether it would otherwise be erased. Other jobs are examined too, as they may embed a match. */
 int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_record *record = job->record;
     const char *queue = erasure->selection.filter.queue;
     const bool has_payload = record->body.n > 0;
 
-    /* An adapter marks the jobs that its eraser has to examine, in their metadata (context). */
+    /* An adapter marks the jobs that its eraser has to examine. */
     if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
     if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
@@ -250,7 +260,7 @@ typedef struct related_job {
     struct related_job *next;
     jobq_slice id, origin, chord;
     uint8_t state;
-    bool names_someone_else, is_erased;
+    bool names_someone_else, will_be_erased;
 } related_job;
 
 typedef struct {
@@ -297,7 +307,7 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
     int rc = 0;
 
     for (const related_job *job = first; job && rc == 0; job = job->next) {
-        if (job->is_erased || job->state == JOBQ_DONE)
+        if (job->will_be_erased || job->state == JOBQ_DONE)
             continue;
         rc = jobq__id_set_add(out, job->origin);
         if (rc == 0 && job->state != JOBQ_DEAD)
@@ -315,7 +325,7 @@ static int decide_about_members(jobq__erasure *erasure, const related_job *first
     int rc = find_chords_in_use(first, &in_use);
 
     for (const related_job *job = first; job && rc == 0; job = job->next) {
-        if (!job->is_erased || job->chord.n == 0)
+        if (!job->will_be_erased || job->chord.n == 0)
             continue;
         if (jobq__id_set_has(&in_use, job->chord))
             rc = keep_job(erasure, job->id, JOBQ__KEPT_SHARES_CHORD);
@@ -363,14 +373,15 @@ static int find_undecided(jobq__erasure *erasure, const related_job *first)
     if (filter->tag || (!filter->arg && !filter->search))
         return 0;
     for (const related_job *job = first; job && rc == 0; job = job->next)
-        if (!job->is_erased && !job->names_someone_else &&
+        if (!job->will_be_erased && !job->names_someone_else &&
             jobq__id_set_has(&erasure->matched, job->origin) &&
             !jobq__erasure_keeps_job(erasure, job->id))
             rc = jobq__id_set_add(&erasure->undecided, job->id);
     return rc;
 }
 
-static int scan(related_list *list, jobq__selection selection)
+/* Visits every job of the selection, without a time limit ("budget"). */
+static int scan_and_collect(related_list *list, jobq__selection selection)
 {
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
@@ -384,15 +395,16 @@ static int scan(related_list *list, jobq__selection selection)
 int jobq__erasure_examine_all(jobq__erasure *erasure)
 {
     related_list list = {.erasure = erasure};
-    int rc = scan(&list, (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
+    int rc = scan_and_collect(&list,
+                              (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
 
-    rc = rc < 0 ? rc : scan(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
+    rc = rc < 0 ? rc : scan_and_collect(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
     if (rc < 0)
         return rc;
 
     /* Do all lookups before adding ids, because a lookup after an addition sorts the set again. */
     for (related_job *job = list.first; job; job = job->next)
-        job->is_erased = jobq__erasure_erases_job(erasure, job->id);
+        job->will_be_erased = jobq__erasure_erases_job(erasure, job->id);
     rc = examine_chords(erasure, list.first);
     return rc < 0 ? rc : find_undecided(erasure, list.first);
 }
@@ -407,17 +419,18 @@ static void report_skipped(jobq__action_run *run, jobq__id_set *jobs, const char
     jobq__id_set_sort(jobs);
     if (jobs->count == 0)
         return;
-    for (size_t i = 0; i < jobs->count && i < MAX_NAMED_JOBS; i++)
+    for (size_t i = 0; i < jobs->count && i < MAX_REPORTED_IDS; i++)
         jobq__buf_addf(&ids, "%s%.*s", i > 0 ? ", " : "", (int)jobs->ids[i].n,
                        (const char *)jobs->ids[i].p);
-    if (jobs->count > MAX_NAMED_JOBS)
-        jobq__buf_addf(&ids, " and %zu more", jobs->count - MAX_NAMED_JOBS);
+    if (jobs->count > MAX_REPORTED_IDS)
+        jobq__buf_addf(&ids, " and %zu more", jobs->count - MAX_REPORTED_IDS);
     jobq__action_skip(run, "%s (%s)", reason, jobq__buf_text(&ids));
     run->action->skipped += (int64_t)jobs->count - 1; /* the call above has counted one */
     jobq__buf_free(&ids);
 }
 
-/* Tells the operator which jobs remain and why. The first two sets come from erase_undos.c. */
+/* Tells the operator which jobs remain and why. The first two sets come from erase_undos.c, which
+ * keeps jobs that may still have to run a compensation ("undo"), such as a refund. */
 void jobq__erasure_report_related(jobq__erasure *erasure)
 {
     report_skipped(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);

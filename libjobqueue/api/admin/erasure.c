@@ -52,6 +52,6 @@ void jobq__erasure_free(jobq__erasure *erasure)
     jobq__erasure_reset_round(erasure);
     jobq__id_set_free(&erasure->matched);
     jobq__id_set_free(&erasure->derived);
-    jobq__id_set_free(&erasure->failed_with_match);
+    jobq__id_set_free(&erasure->error_copies);
     jobq__id_set_free(&erasure->argument_names);
 }

@@ -37,7 +37,7 @@ typedef struct {
     jobq__id_set argument_names;
     /* The embedded jobs and chords of dead matching jobs. The framework's records of them may
      * contain the dead job's error. */
-    jobq__id_set failed_with_match;
+    jobq__id_set error_copies;
 
     /* An erasure makes up to two passes ("rounds") over the store. These belong to the latest: */
     jobq__id_set kept[JOBQ__KEPT_REASONS];

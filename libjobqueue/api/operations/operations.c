@@ -7,6 +7,9 @@
  * the table describes, and calls jobq_operation_run. The operation calls the public C API and
  * writes ("emits") its result to a document (document.h), which the binding converts back. The PHP
  * stubs and jobqueue/_admin.py document the methods.
+ *
+ * For example, $queue->isPaused('mail') finds the row "is_paused", whose one parameter puts "mail"
+ * into call->queue. The function is_paused() emits a boolean, which becomes PHP's return value.
  */
 #include <jobqueue/filter.h>
 #include <jobqueue/sys/array.h>
@@ -32,6 +35,9 @@ typedef struct {
     jobq_document document;
     const jobq_field_visitor *out; /* appends to the document */
     bool has_error_properties;     /* the document belongs to an error */
+
+    /* The arguments. A string is in `.string`. A number, boolean or duration (in milliseconds) is
+     * in `.integer`. `.is_set` is false if the argument was omitted or null. */
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
     jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
@@ -43,7 +49,8 @@ typedef struct {
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Each reply_* function emits the result of a library call, and returns 0 or its error code. */
+/* Each reply_* function emits the result of a library call, and returns 0 or its error code. The
+ * second argument of jobq__emit_* is the key of a value in a map, and NULL anywhere else. */
 
 static int reply_count(operation_call *call, int64_t rc)
 {
@@ -143,13 +150,14 @@ static int ping(operation_call *call)
     return microseconds < 0 ? (int)microseconds : 0;
 }
 
+/* For test helpers: moves the store's clock forward. */
 static int advance_time(operation_call *call)
 {
     return jobq_queue_advance_time(call->handle, call->duration.integer);
 }
 
-/* For test helpers: marks the following pushes with a label, so that undo_writes can revert
- * them. */
+/* For test helpers, which imitate a database rollback in the memory store: marks the following
+ * pushes with a label, so that undo_writes can revert them. */
 static int label_writes(operation_call *call)
 {
     return jobq__store_label_writes(call->handle->store, call->label.integer);
@@ -199,8 +207,11 @@ static int restart_workers(operation_call *call)
     return jobq_queue_restart_selected(call->handle, TEXT(call->queue), TEXT(call->name));
 }
 
-/* For adapters: marks a framework's own batch as cancelled, so that retrying its jobs fails with
- * `reason`. A null reason removes the mark. */
+/* ---- internal operations for the framework adapters ------------------------------------------ */
+
+/* Marks a framework's own batch as cancelled, so that retrying its jobs fails with `reason`. A null
+ * reason removes the mark. jobq__count_if_failed updates the Queue's error counter, and passes the
+ * result on. */
 static int refuse_batch_retries(operation_call *call)
 {
     return jobq__count_if_failed(
@@ -208,8 +219,8 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
-/* For adapters: stores a notice (`reason`) that the framework `name` keeps job data outside the
- * store, such as Laravel's failed_jobs. Commands that erase jobs show it. */
+/* Stores a notice (`reason`) that the framework `name` keeps job data outside the store, such as
+ * Laravel's failed_jobs. Commands that erase jobs show it. */
 static int note_external_records(operation_call *call)
 {
     return jobq__count_if_failed(
@@ -217,8 +228,9 @@ static int note_external_records(operation_call *call)
         jobq__external_records_note(call->handle->store, call->name.string, call->reason.string));
 }
 
-/* A queue keeps only a limited amount of finished jobs, and evicts the oldest. Emits the name of a
- * queue that has evicted a job which finished within the last `duration`, or "" if none has. */
+/* Tells whether a search of the jobs that finished within the last `duration` can be complete. A
+ * queue keeps only a limited history, and evicts the oldest jobs. Emits the name of a queue that
+ * has evicted a job of that period, or "" if none has. */
 static int find_short_history(operation_call *call)
 {
     jobq_history history;
@@ -235,8 +247,8 @@ static int find_short_history(operation_call *call)
     return 0;
 }
 
-/* For adapters. When job A pushes job B, B gets the context value "$origin", which describes A. A
- * request to erase the jobs of the user in A's arguments thus finds B too (core/job/origin.h).
+/* When job A pushes job B, B gets the metadata entry "$origin", which describes A. A request to
+ * erase the jobs of the user in A's arguments thus finds B too (core/job/origin.h).
  *
  * Emits that value, given A's `id`, its `arguments` as a JSON object, and its own `origin`. */
 static int format_origin(operation_call *call)
@@ -311,6 +323,7 @@ static int read_stats(operation_call *call)
     return 0;
 }
 
+/* A selector narrows a pause or limit to some jobs of the queue, such as those with one tag. */
 static jobq_selector make_selector(const operation_call *call)
 {
     return (jobq_selector){call->group.string, call->name.string, call->tag.string,
@@ -468,6 +481,12 @@ static jobq_filter make_filter(const operation_call *call)
                                               : call->newer_than.integer};
 }
 
+/* Builds a bulk cancellation, retry or deletion. Some options concern steps, the parts of a handler
+ * whose results are stored:
+ *
+ *     step, fresh   a retry runs the job again from this step, or from the beginning
+ *     without_undo  a deletion includes jobs that may still have to compensate for their steps
+ *     hard          a cancellation interrupts and then kills a running handler */
 static jobq_action make_action(const operation_call *call, jobq_action_kind kind)
 {
     /* An empty list of ids must select nothing, whereas NULL would select by the filter. */
@@ -720,9 +739,12 @@ typedef struct {
 #define PARAMETER(member, name, type, is_nullable, default_integer) \
     (&(const parameter){offsetof(operation_call, member),           \
                         {name, JOBQ_ARGUMENT_##type, is_nullable, default_integer}})
+/* Short forms for a parameter that has the same name as its member. */
 #define REQUIRED(member, type) PARAMETER(member, #member, type, false, 0)
 #define NULLABLE(member, type) PARAMETER(member, #member, type, true, 0)
 #define DEFAULT(member, type, value) PARAMETER(member, #member, type, false, value)
+
+/* Parameters, and lists of them, that several operations share. */
 #define QUEUE REQUIRED(queue, STRING)
 #define ANY_QUEUE NULLABLE(queue, STRING)
 #define ID REQUIRED(id, ANY_ID)
@@ -753,7 +775,8 @@ struct jobq_operation {
 static const jobq_operation operations[] = {
     {"migrate", migrate, ONE, {NULL}},
     {"ping", ping, ONE, {NULL}},
-    {"advance_time", advance_time, ONE, {PARAMETER(duration, "seconds", DURATION, false, 0)}},
+    {"advance_time", advance_time, ONE,
+     {PARAMETER(duration, "seconds", DURATION, /* nullable */ false, /* default */ 0)}},
     {"label_writes", label_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"doctor", list_findings, MANY, {NULL}},
@@ -764,16 +787,19 @@ static const jobq_operation operations[] = {
     {"queues", list_queues, MANY, {NULL}},
     {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},
     {"pause", pause_queue, ONE,
-     {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0), SELECTOR, NULLABLE(note, STRING)}},
+     {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, /* nullable */ false, /* default */ 0),
+      SELECTOR, NULLABLE(note, STRING)}},
     {"resume", resume_queue, ONE, {ANY_QUEUE, SELECTOR}},
     {"pauses", list_pauses, ONE, {ANY_QUEUE}},
     {"is_paused", is_paused, ONE, {QUEUE}},
     {"clear", clear_queue, ONE, {QUEUE, FLAG(without_undo)}},
-    {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
+    {"set_capacity", set_capacity, ONE,
+     {QUEUE, PARAMETER(capacity, "n", EXACT_INT, /* nullable */ false, /* default */ 0)}},
 
     {"find", find_job, ONE, {ID}},
     {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
-    {"wait", wait_for_end, ONE, {ID, PARAMETER(duration, "timeout", DURATION, false, 0)}},
+    {"wait", wait_for_end, ONE,
+     {ID, PARAMETER(duration, "timeout", DURATION, /* nullable */ false, /* default */ 0)}},
 
     {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER}},
     {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(hard)}},
@@ -802,7 +828,8 @@ static const jobq_operation operations[] = {
     {"find_flow", find_flow, ONE, {ID}},
     {"flows", list_flows, MANY, {ANY_QUEUE, PAGE}},
     {"flow_members", list_members, MANY,
-     {ID, NULLABLE(state, STRING), LIMIT, PARAMETER(after, "after", INT, true, -1)}},
+     {ID, NULLABLE(state, STRING), LIMIT,
+      PARAMETER(after, "after", INT, /* nullable */ true, /* default: before position 0 */ -1)}},
     {"flow_result", read_flow_result, ONE, {ID, NULLABLE(key, KEY)}},
 };
 /* clang-format on */
@@ -830,6 +857,7 @@ int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
     int rc;
 
     call.out = &out;
+    /* Copy each argument, or its default, to the member of `call` that the table names. */
     for (size_t i = 0; i < JOBQ_MAX_ARGUMENTS && operation->parameters[i]; i++) {
         const parameter *p = operation->parameters[i];
         const jobq_argument omitted = {.integer = p->description.default_integer};

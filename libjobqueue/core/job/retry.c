@@ -2,7 +2,8 @@
  *
  * The retry policy. jobq__retry_decide, at the end of this file, turns the outcome of a run, such
  * as "timed out", into a disposition, such as "retry in 10 s". The caller then writes that to the
- * store as a settlement. The earlier sections compute a job's options, limits and retention.
+ * store; the write is called a settlement. The earlier sections merge a job's options into its
+ * `policy`, check whether it may start, and compute how long it is kept after it has ended.
  *
  * The decision depends on the job's counters. `failures` and `crashes` use up its tries. These do
  * not:
@@ -12,9 +13,7 @@
  *     stalls       the worker's lease was lost before the job was known to have started
  *     suspensions  a run ended at a step, for example to sleep; a later run continues the attempt
  *
- * A step is a part of a handler that has a stored result and its own tries. Nothing is stored when
- * its first try begins. If the step "charge" then times out, the next run finds no record of it.
- * The policy therefore also sets `stalls` to 1, which tells that run that the step has used a try.
+ * A step is a named part of a handler, such as "charge", with a stored result and its own tries.
  */
 #include "core/job/retry.h"
 
@@ -29,6 +28,8 @@ enum {
 /* The delays of a job for which no worker has a handler: 10 s, doubling up to one minute. */
 static const jobq__backoff snooze_backoff = {.exponential = true, .list_ms = {10000, 60000}};
 
+/* ---- outcomes and counters ------------------------------------------------------------------- */
+
 bool jobq__outcome_was_started(jobq_outcome outcome)
 {
     return outcome != JOBQ_OUTCOME_UNSTARTED && outcome != JOBQ_OUTCOME_UNDECODABLE &&
@@ -40,6 +41,7 @@ bool jobq__job_was_attempted(const jobq_counters *counters)
     return counters->failures || counters->crashes || counters->releases || counters->suspensions;
 }
 
+/* Gives a job all its tries again, for example because it has made progress by finishing a step. */
 void jobq__retry_reset_counters(jobq_counters *counters)
 {
     counters->failures = counters->crashes = counters->releases = counters->stalls = 0;
@@ -51,12 +53,19 @@ bool jobq__outcome_interrupts_step(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_EXITED || outcome == JOBQ_OUTCOME_STOPPED;
 }
 
+/* Counts a run that was cut short inside a step. That must use a try of the step and none of the
+ * job, so the run counts as a suspension.
+ *
+ * Here `stalls` has a second use, as the "interrupted step" flag. Nothing is stored when a step's
+ * first try begins, so if "charge" times out, the next run finds no record of that try. It sees
+ * stalls > 0 instead, and counts the try then (jobq__steps_was_interrupted). */
 void jobq__retry_count_interrupted_step(jobq_counters *counters)
 {
     counters->suspensions++;
     counters->stalls = 1;
 }
 
+/* Whether this run adds an entry to the list of attempts that is stored with the job. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
     if (outcome == JOBQ_OUTCOME_UNSTARTED)
@@ -124,11 +133,14 @@ static int64_t max_ms(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
+/* A relative deadline, such as "in an hour", counts from `deadline_base_ms`. That is the time of
+ * the push, or of the latest manual retry or replacement. */
 static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)
 {
     return relative ? deadline_base_ms + ms : ms;
 }
 
+/* `header` holds the options that the job was pushed with. They override all others. */
 static void apply_push_options(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms)
 {
@@ -156,6 +168,9 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
     policy->until_started = header->until_started;
 }
 
+/* Applies what the store keeps outside the header. Two push options extend the retention: `track`
+ * keeps the result for the producer to read, and `idempotent_for` (dedup_ms) keeps the id in
+ * use. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
 {
     policy->has_attachments = record->has_attachments; /* stored steps or signals */
@@ -228,16 +243,20 @@ static int reason_if_limit_reached(const jobq__policy *policy, const jobq_counte
 static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counters *counters,
                                   int64_t now_ms)
 {
-    /* A job that has slept in a step may continue after retry_until. See reject_late_retry. */
+    /* A job that has slept in a step may continue after retry_until, so the deadline never counts
+     * as passed for it here. reject_late_retry applies the deadline to such jobs. */
     const int64_t before_any_deadline_ms = 0;
     const bool past_deadline =
         is_past(policy->retry_until_at_ms, counters->suspensions ? before_any_deadline_ms : now_ms);
+    /* The counters do not say how the last run ended. The guess affects only the reported
+     * reason. */
     const jobq_outcome presumed_last =
         counters->crashes && !past_deadline ? JOBQ_OUTCOME_CRASHED : JOBQ_OUTCOME_FAILED;
 
     return reason_if_limit_reached(policy, counters, presumed_last, past_deadline);
 }
 
+/* Returns the verdict on a fetched job: JOBQ__START_RUN, or else DEAD or DROP with *reason_out. */
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out)
 {
@@ -329,11 +348,13 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* ---- decisions by outcome -------------------------------------------------------------------- */
 
+/* The arguments of jobq__retry_decide. Each decide_* function reads how the run has ended from
+ * `end`, and fills `out`. */
 typedef struct {
     const jobq__policy *policy;
     const jobq__attempt_end *end;
     int64_t now_ms;
-    double random;
+    double random;          /* in [0, 1), for the jitter */
     jobq__disposition *out; /* its counters start as a copy of the job's */
 } decision;
 
@@ -351,8 +372,8 @@ static void schedule_retry(decision *d, int64_t delay_ms)
 }
 
 /* Both counters count consecutive events, so any other end of a run resets them. A release or
- * suspension keeps `stalls`: the run may have ended before it reached the interrupted step, which
- * must still learn that it has used a try. */
+ * suspension keeps `stalls`, which may be the "interrupted step" flag: the run may have ended
+ * before it reached that step. */
 static void reset_stalls_and_snoozes(decision *d)
 {
     if (!jobq__outcome_is_release(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
@@ -371,7 +392,7 @@ static void retry_or_mark_dead(decision *d, int64_t failures)
 
     if (reason && !d->end->is_revised) /* a retry with a new payload gets an extra try */
         mark_dead(d, reason);
-    else if (d->end->delay_ms >= 0)
+    else if (d->end->delay_ms >= 0) /* -1 if the handler has requested none */
         schedule_retry(d, d->end->delay_ms);
     else
         schedule_retry(d, jobq__backoff_add_jitter(jobq__backoff_ms(&d->policy->backoff, failures),
@@ -391,9 +412,8 @@ static void decide_done(decision *d)
     set_done(d->policy, d->out);
 }
 
-/* Counts a failure. `stalls` becomes 1 if the next run must know that a step has used a try: this
- * run failed inside a step, or it may have failed before reaching a step that was interrupted
- * earlier. */
+/* Counts a failure. It also sets the "interrupted step" flag (stalls = 1) if this run failed inside
+ * a step. A flag from an earlier run stays set, because this run may not have reached that step. */
 static void decide_failure(decision *d)
 {
     const jobq_counters before = d->out->counters;
@@ -474,6 +494,7 @@ static void reject_late_retry(decision *d)
         mark_dead(d, JOBQ__REASON_DEADLINE_PASSED);
 }
 
+/* Returns the job to its queue as if it had never been reserved. */
 static void decide_requeue(decision *d)
 {
     d->out->op = JOBQ_OP_REQUEUE;
@@ -491,8 +512,9 @@ static void decide_permanent_failure(decision *d)
     reset_stalls_and_snoozes(d);
     if (d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && counts_as_attempt(d))
         d->out->counters.failures++;
-    /* If a framework has failed the job over a timeout or an earlier crash (the other causes), it
-     * has also reported the failure. The job's `failed` callback must not repeat that. */
+    /* The cause is normally the outcome itself. It differs if a framework such as Laravel has
+     * failed the job over a timeout or an earlier crash. The framework has then reported the
+     * failure too, and the job's `failed` callback must not repeat that. */
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
@@ -562,9 +584,9 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     } else {
         decide_requeue(&d);
     }
-    /* A cancelled job becomes dead unless it has completed. A job with a revision is retried first,
-     * because only a retry stores the new payload. The store delivers it again at once, and it is
-     * then cancelled before it starts. */
+    /* A cancelled job becomes dead unless it has completed. If a framework has given it a new
+     * payload (is_revised), it is retried first, because only a retry stores that payload. The
+     * store delivers it again at once, and it is then cancelled before it starts. */
     if (end->cancelled && out->op != JOBQ_OP_DONE && !end->is_revised)
         mark_dead(&d, JOBQ__REASON_CANCELLED);
 }

@@ -43,8 +43,9 @@ static inline uint8_t jobq__sql_priority(int64_t rank)
 /* A lease token identifies one reservation of a job. These are the indexes of its three words. */
 enum {
     JOBQ__TOKEN_SEQ, /* the job's primary key */
-    /* Whether the job's end may have to be logged for a limit or flow. Only the MySQL driver sets
-     * this, to choose a statement before it has read the job. */
+    /* Whether the job's end may have to be written to the journal, the log of job events from which
+     * limits, batches and chains are updated. Only the MySQL driver sets this, to choose a
+     * statement before it has read the job. */
     JOBQ__TOKEN_USES_JOURNAL,
     JOBQ__TOKEN_NONCE /* a random number chosen for each reservation */
 };
@@ -84,22 +85,42 @@ struct jobq__sql_rows {
     int (*history)(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_record *job);
 };
 
-/* ---- jobs.c ---------------------------------------------------------------------------------- */
+/* ---- reading jobs (jobs.c) ------------------------------------------------------------------- */
 
-/* Reads these columns of the current row, starting at `first_column`: deliveries, failures,
- * crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence, enqueued_at,
- * deadline_base, suspensions. A stall is a delivery whose lease expired before the job started. A
- * snooze postpones a job for which the worker has no handler. */
+/* Reads a job's counters from the current row, starting at `first_column`. Columns:
+ *
+ *     deliveries, failures, crashes, releases
+ *     stalls                      deliveries whose lease expired before the job started
+ *     snoozes                     postponements by workers that had no handler for the job
+ *     snoozed_since, snoozed_for  how long it has waited for a handler
+ *     fence                       a fencing token: like deliveries, but never reset
+ *     enqueued_at, deadline_base  relative deadlines count from the latter
+ *     suspensions                 runs that ended to wait, for example for child jobs */
 enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
-/* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row.
+/* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row. Columns:
  *
- * Columns: queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key, the
- * columns of jobq__sql_read_counters, died_at, reason, rescued, reserved_by, reserved_until,
- * cancel, header, body, error, history, result, keep_until, group, admission, journaled, tracked,
- * dedup_ms, unique_role, goes_first, has_attachments, awaited, seq, omitted_bytes. */
+ *     queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key
+ *     the columns of jobq__sql_read_counters
+ *     died_at, reason    when and why the job became dead
+ *     rescued            it was taken back from a worker whose lease had expired
+ *     reserved_by, reserved_until
+ *     cancel             a pending request to cancel it
+ *     header, body       its encoded options and its payload
+ *     error, history, result, keep_until
+ *     group, admission   whose limits it shares, such as a customer's, and how it counts in them
+ *     journaled          its end must be logged, for example for its batch
+ *     tracked, dedup_ms  the push options track and idempotent_for
+ *     unique_role        whether it owns its unique key or waits for it
+ *     goes_first         it waits for a limit, ahead of the rest of its group
+ *     has_attachments    named values, such as intermediate results, are stored with it
+ *     awaited            the name of such a value for which it waits
+ *     seq                its primary key
+ *     omitted_bytes      the size of a large body that the query has left out */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
+
+/* ---- listing jobs (jobs.c) ------------------------------------------------------------------- */
 
 /* Listings are paged by this key, in ascending order. `rank` encodes the job's priority, and `seq`
  * is its primary key. Unused parts are 0. */
@@ -115,7 +136,8 @@ typedef struct {
  * the first page, the parts of *after_out are lower than any real value. A query that sorts in
  * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
-/* Columns: those of jobq__sql_read_job, then the sort key's rank, time and seq. */
+/* Reads the jobs that the driver has selected, and sets the cursor for the next page. Columns:
+ * those of jobq__sql_read_job, then the sort key's rank, time and seq. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
 /* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
@@ -126,8 +148,10 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
  * was_attempted, enqueued_at, goes_first, rank, available_at, seq, body. */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
-/* Reads the current row as an entry of the journal, the log of job events that limits and flows
- * (chains, batches and graphs) have yet to process.
+/* ---- the journal and attachments (jobs.c) ---------------------------------------------------- */
+
+/* Reads the current row as an entry of the journal, such as "job 7 is done". jobq_journal_entry
+ * says which columns apply to each kind of entry.
  *
  * Columns: seq, kind, group_name, old_admission, new_admission, event, reason, job_count, mark, id,
  * header, data. */
@@ -137,8 +161,11 @@ int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journa
  * advanced to the first row. Columns: key, value. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
-/* Returns a copy of `array` in the batch, or NULL for an empty array, and frees the original. Sets
- * *rc if out of memory, and copies nothing if *rc is already an error. */
+/* ---- the output buffer (jobs.c) -------------------------------------------------------------- */
+
+/* For a reader that has collected an unknown number of rows in a growing array. Returns a copy of
+ * `array` in the batch, or NULL if it is empty, and frees the original. Sets *rc if out of memory,
+ * and copies nothing if *rc is already an error. */
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
 
 /* A saved position in a batch. If a transaction fails after it has reserved jobs, the driver
@@ -149,6 +176,8 @@ typedef struct {
 } jobq__sql_batch_end;
 jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch);
 void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
+
+/* ---- restoring jobs, as for `jobqueue copy` (jobs.c) ----------------------------------------- */
 
 /* Converts a job to the parameters of the INSERT that restores it with its complete state.
  *
@@ -162,17 +191,18 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
  * old_admission, new_admission, event, reason, job_count, mark. */
 void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQL_ENTRY_VALUES]);
 
-/* ---- stats.c --------------------------------------------------------------------------------- */
+/* ---- reading the state of queues and workers (stats.c) --------------------------------------- */
 
-/* Column: name. */
+/* Reads the list of queues. Column: name. */
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 
-/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked,
- * cancelled, retrying. */
+/* Reads a queue's numbers of jobs by state, from one row. Columns: now, ready, delayed, reserved,
+ * dead, oldest_ready_at, capacity, blocked (waiting for a limit), cancelled, retrying. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
-/* Reads one page of a count of unfinished jobs. Columns: the count, and the last job's lane, rank,
- * time and seq. An empty page needs no row. */
+/* A queue's unfinished jobs can be counted in pages, so that no query takes long. This reads one
+ * page. Columns: the count, and the last job's lane, rank, time and seq. An empty page needs no
+ * row. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
 
 /* Reads which of the queues that an idle worker is watching have work. Columns: queue, the
@@ -180,13 +210,18 @@ int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
  * it. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 
-/* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
- * lease_expires_at, lease, running_count, reserved_count. */
+/* Reads the list of workers. Columns: id, host, queues, handlers, label, status, schedules, pid,
+ * processes, started_at, lease_expires_at, lease, running_count, reserved_count. */
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 
-/* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
- * means all queues. Columns: now, control_version, generation, queue, until, attribution. The
- * control version counts pauses, restarts and cancel requests; the generation only restarts. */
+/* Reads what operators have asked of the workers. There is one row per active pause, or one row
+ * with a NULL queue if there is none. Columns:
+ *
+ *     now
+ *     control_version  counts pauses, restarts and cancel requests, so that workers notice them
+ *     generation       counts only restarts
+ *     queue, until     the paused queue ("" for all queues), and the end of the pause
+ *     attribution      who has paused it and why */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
 /* Reads entries of the dashboard's activity log until their weights (sizes) add up to

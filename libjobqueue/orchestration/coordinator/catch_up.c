@@ -39,7 +39,7 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
             jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
     }
     jobq__error_clear();
-    return round.found_lock;
+    return round.found_locked_job;
 }
 
 /* Deletes the state that limits have left in an emptied queue, which would otherwise stay listed.

@@ -66,10 +66,11 @@ static bool run_rounds(jobq_queue *queue, jobq__round_params *round, bool needs_
 }
 
 /* For a caller that has fetched nothing: whether another fetch may find a job after this round.
- * Remaining work does not count if it waits for a locked row (found_lock). */
+ * Remaining work does not count if it waits for a locked row (found_locked_job). */
 static bool may_have_any_job(const jobq__round_params *round)
 {
-    return round->added > 0 || (round->committed && !round->found_lock && has_more_work(round));
+    return round->added > 0 ||
+           (round->committed && !round->found_locked_job && has_more_work(round));
 }
 
 /* For a caller that has fetched `job`: whether the round for queue i may have made a job ready that

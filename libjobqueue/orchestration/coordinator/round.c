@@ -167,7 +167,7 @@ static int run_attempts(runner *self)
      * transaction (deferred.h). JOBQ_EBUSY can mean that one of them must change a job whose row
      * is locked. All deferred inputs are then left for a later round, to keep them in order. */
     if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
-        self->params->found_lock = true;
+        self->params->found_locked_job = true;
         count = self->inputs.count;
         rc = self->txn.error ? self->txn.error
                              : roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
@@ -427,7 +427,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     jobq__txn *txn = &self.txn;
     int claimed, rc;
 
-    params->committed = params->found_lock = params->is_backoff_shared = false;
+    params->committed = params->found_locked_job = params->is_backoff_shared = false;
     params->added = 0;
     params->nested_rounds = 0;
     params->warning[0] = '\0';

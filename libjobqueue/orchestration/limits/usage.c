@@ -23,13 +23,18 @@
 #include "orchestration/coordinator/txn/timers.h"
 
 enum {
-    MARGIN_DIVISOR = 50, /* starts are dated 1/50 of the period late; see rewrite_start_log */
+    /* A handler begins slightly after its start is reported, and the limit must hold for the times
+     * at which handlers really begin. A start is therefore logged with a time in the future. This
+     * safety margin is 1/50 of the period, up to a maximum. */
+    MARGIN_DIVISOR = 50,
     MAX_MARGIN_MS = 100,
     /* Starts within the same hundredth of a period are stored as one pair with the latest of their
      * times. That bounds the list at about 100 pairs, whatever the rate. */
     BUCKETS_PER_PERIOD = 100,
     PAIR_SIZE = 16 /* bytes: a time and a count */
 };
+
+/* ---- the stored form ------------------------------------------------------------------------- */
 
 /* Reads the rest of `in`, and sets `start_log` and `started` to the part of the log that is in
  * the last period. The log has no expiry times, so a changed period applies at once. */
@@ -104,26 +109,25 @@ static void add_to_bucket(start_writer *writer, int64_t at_ms, int64_t count)
     writer->count += count;
 }
 
-/* Adds `count` starts at `at_ms`, which may be in the future. Up to `ended` of them belong to jobs
- * that have ended, and are dated no later than now. Returns how many were treated as ended. */
-static int64_t add_starts(start_writer *writer, int64_t at_ms, int64_t count, int64_t ended,
+/* Logs `count` starts at `at_ms`, which includes the safety margin. A job that has ended has
+ * certainly begun and needs no margin, so up to `ended_jobs` of the starts are dated no later than
+ * now. Returns how many those were. */
+static int64_t add_starts(start_writer *writer, int64_t at_ms, int64_t count, int64_t ended_jobs,
                           int64_t now_ms)
 {
-    const int64_t ended_here = ended > 0 ? jobq__min(ended, count) : 0;
+    const int64_t without_margin = ended_jobs > 0 ? jobq__min(ended_jobs, count) : 0;
     const int64_t now_rounded_up_ms = now_ms + 1;
 
-    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), ended_here);
-    add_to_bucket(writer, at_ms, count - ended_here);
-    return ended_here;
+    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), without_margin);
+    add_to_bucket(writer, at_ms, count - without_margin);
+    return without_margin;
 }
 
-/* Rewrites start_log, and appends the starts that this round has learnt of (unlogged_starts).
+/* Rewrites start_log to drop the margins of jobs that have ended, and appends the starts that this
+ * round has learnt of (unlogged_starts).
  *
- * A handler begins slightly after its start is reported, and the limit must hold for the times at
- * which handlers really begin. With a period of one second, a start that is reported at 0 ms is
- * therefore logged with a margin, at 21 ms. If a round at 5 ms finds that the job has ended, its
- * handler has certainly begun, so the entry moves back to 6 ms and the permit returns sooner.
- *
+ * With a period of one second, a start that is reported at 0 ms is logged at 21 ms. If a round at
+ * 5 ms finds that the job has ended, the entry moves back to 6 ms, and the permit returns sooner.
  * The log does not identify jobs, so the oldest starts are taken to be those of the ended jobs. */
 static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
 {
@@ -132,7 +136,7 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
      * has learnt of. That start's permit would then return too soon. */
     const int64_t now_ms = txn->last_read_ms;
     const int64_t running = usage->admitted - usage->unstarted;
-    int64_t ended_left = usage->started - running;
+    int64_t ended_left = usage->started - running; /* ended jobs not yet matched to a start */
     start_writer writer = {.out = jobq__txn_encoder(txn),
                            .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD};
     jobq__decoder in = jobq__decoder_of(usage->start_log);
@@ -159,7 +163,7 @@ static void add_to_counts(jobq__usage *usage, uint8_t flags, int64_t count)
 {
     if (flags & JOBQ_ADMISSION_ADMITTED)
         usage->admitted += count;
-    else if (flags & JOBQ_ADMISSION_ORDERED)
+    else if (flags & JOBQ_ADMISSION_ORDERED) /* the only flag that a job keeps until its retry */
         usage->retrying += count;
     if ((flags & JOBQ_ADMISSION_RATE_LIMITED) && !(flags & JOBQ_ADMISSION_STARTED))
         usage->unstarted += count;
@@ -184,6 +188,9 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
     }
 }
 
+/* ---- room under the limits ------------------------------------------------------------------- */
+
+/* In a rule, a concurrency or rate of 0 means unlimited. */
 bool jobq__usage_has_slot(const jobq__usage *usage)
 {
     return !usage->rule.concurrency || usage->admitted + usage->retrying < usage->rule.concurrency;
@@ -194,6 +201,7 @@ bool jobq__usage_has_permit(const jobq__usage *usage)
     return !usage->rule.rate || usage->unstarted + usage->started < usage->rule.rate;
 }
 
+/* Returns how many more jobs may be admitted: 0 during a pause, and INT32_MAX without a limit. */
 int64_t jobq__usage_room(const jobq__usage *usage)
 {
     const jobq__rule *rule = &usage->rule;
@@ -211,6 +219,8 @@ bool jobq__usage_is_zero(const jobq__usage *usage)
     return usage->admitted + usage->retrying + usage->started <= 0;
 }
 
+/* ---- the timer ------------------------------------------------------------------------------- */
+
 /* Returns when `count` of the started jobs' permits will have returned. */
 static int64_t permits_returned_at(const jobq__usage *usage, int64_t count)
 {
@@ -224,12 +234,13 @@ static int64_t permits_returned_at(const jobq__usage *usage, int64_t count)
     return at_ms + usage->rule.per_ms;
 }
 
+/* For a usage without a free permit: returns when it will have one, or 0 if that is unknown. */
 int64_t jobq__usage_next_permit_at(const jobq__usage *usage)
 {
     const int64_t needed = usage->unstarted + usage->started - usage->rule.rate + 1;
 
     /* `needed` permits must return before one is free. If that includes permits of jobs that have
-     * not started, the time is not known yet, and the result is 0. */
+     * not started, the time depends on when they do. */
     return needed > usage->started ? 0 : permits_returned_at(usage, needed);
 }
 
@@ -245,7 +256,8 @@ static int64_t next_round_at(const jobq__usage *usage, bool has_waiting)
     return 0;
 }
 
-/* `subject` identifies the timer: it is the name of the limited group, for example. */
+/* Moves the stored timer to next_round_at(). A time of 0 means no timer. `subject` identifies the
+ * timer: it is the name of the limited group, for example. */
 static void update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
 {
     const int64_t at_ms = next_round_at(usage, has_waiting);

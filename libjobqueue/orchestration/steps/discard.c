@@ -208,7 +208,7 @@ static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *s
     jobq__step_record copy;
 
     return read_related_record(undos, JOBQ__KEY_DISCARDED, step, &copy) &&
-           jobq__step_got_further(&copy, &step->record);
+           jobq__step_prefers_copy(&copy, &step->record);
 }
 
 /* Deletes the record of a step, unless it records the handler's commit, which is final. Returns 0

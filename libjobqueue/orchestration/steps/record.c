@@ -18,7 +18,10 @@
 #include "util/sha256.h"
 #include "util/str.h"
 
-/* Besides its name, a key has a type byte, a NUL and a big-endian number. */
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* A key is a type byte (JOBQ__KEY_*), a name, a NUL and a big-endian number. The number tells apart
+ * steps or signals of one name: a loop that runs the step "charge" twice uses 0 and 1. */
 enum { NUMBER_SIZE = 8, KEY_OVERHEAD = 2 + NUMBER_SIZE };
 
 jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *name, int64_t number)
@@ -33,6 +36,7 @@ jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *n
     return jobq__slice(out->bytes, out->n);
 }
 
+/* Returns the key's type, or 0 if the key does not have this form. */
 char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out)
 {
     const char *p = key.p;
@@ -47,6 +51,10 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
     return p[0];
 }
 
+/* ---- signals --------------------------------------------------------------------------------- */
+
+/* Whether the handler has already received this signal. Its record is then replaced with a marker
+ * rather than deleted, so that no later signal gets the same number. */
 bool jobq__signal_is_used(jobq_slice stored)
 {
     return stored.p && jobq__slice_equal(stored, jobq__slice_text(JOBQ__SIGNAL_USED));
@@ -60,6 +68,8 @@ int64_t jobq__signal_count(const jobq_kv *items, size_t count)
         signals += *(const char *)items[i].key.p == JOBQ__KEY_SIGNAL;
     return signals;
 }
+
+/* ---- records --------------------------------------------------------------------------------- */
 
 static void encode_value(jobq__buf *out, jobq_step_value value)
 {
@@ -75,6 +85,11 @@ static jobq_step_value decode_value(jobq__decoder *in)
     return (jobq_step_value){bytes.p, bytes.n, format};
 }
 
+/* All kinds of step share one record format, and leave the fields of the other kinds empty. A step
+ * can run a function, sleep, wait for a signal, or start child jobs (`flow_id`, `children`). An
+ * "undo", which compensates for a step as a refund does for a charge, has a record too.
+ *
+ * The fields *_in_fence name a run of the job by its fencing token, which counts deliveries. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
 {
     const size_t start = out->n;
@@ -107,9 +122,10 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__encode_int(out, record->done_in_fence);
         jobq__buf_addc(out, (char)record->is_for_caught_failure);
     }
-    jobq__record_seal(out, start);
+    jobq__record_seal(out, start); /* appends a format version and a checksum */
 }
 
+/* Reads the fields in the same order. Returns false if the record is unreadable. */
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
 {
     jobq__decoder in = jobq__record_open(stored);
@@ -154,6 +170,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
 }
 
+/* Decodes an attachment. Returns false if it has another type of key, or is unreadable. */
 bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out)
 {
     *out = (jobq__stored_step){.key = item.key};
@@ -166,6 +183,7 @@ static int compare_with_key(const void *key, const void *item)
     return jobq__slice_compare(*(const jobq_slice *)key, ((const jobq_kv *)item)->key);
 }
 
+/* Looks up a key in a job's sorted attachments. Returns its value, or a NULL slice. */
 jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
                                       const char *name, int64_t number)
 {
@@ -175,6 +193,8 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
 
     return found ? found->value : jobq__slice(NULL, 0);
 }
+
+/* ---- replaying steps ------------------------------------------------------------------------- */
 
 bool jobq__step_has_failed(const jobq__step_record *record)
 {
@@ -188,17 +208,18 @@ bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms)
     return record->state == JOBQ_STEP_DONE || jobq__step_has_failed(record);
 }
 
-/* Compares the records of one step from before and after a retry. The earlier one is the better one
- * to replay if only it has succeeded, or if the later one has no outcome yet. */
-bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later)
+/* An operator's retry can discard a step's record, so that the step runs again. A copy is kept,
+ * because the handler may have to get past this step to undo later ones. Returns whether to replay
+ * that copy: the current record has no outcome yet, or has failed where the copy succeeded. */
+bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_record *current)
 {
-    return later->state != JOBQ_STEP_DONE &&
-           (earlier->state == JOBQ_STEP_DONE || !jobq__step_has_failed(later));
+    return current->state != JOBQ_STEP_DONE &&
+           (copy->state == JOBQ_STEP_DONE || !jobq__step_has_failed(current));
 }
 
-/* Derives the key that a step passes to external services, which is the same in every run.
- * `occurrence` tells apart steps of the same name, and `generation` changes the key after the step
- * was compensated.
+/* Derives the idempotency key that a step passes to external services, which is the same in every
+ * run. `occurrence` tells apart steps of the same name. `generation` changes the key after an undo,
+ * or a payment provider would ignore a new charge after a refund as a duplicate.
  *
  * The key is a name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept
  * only UUIDs or short keys. Do not change the formula: unfinished jobs would get new keys. */
@@ -226,6 +247,7 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
                  hex + 16, hex + 20);
 }
 
+/* Converts a record to the struct of the public API. */
 jobq_step jobq__step_of_record(const jobq__step_record *record)
 {
     /* For a function that threw, the public `value` is the exception's code. */

@@ -145,14 +145,14 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
 bool jobq__step_has_failed(const jobq__step_record *record);
 /* Whether the step has an outcome that a run can replay. */
 bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms);
-/* Chooses between a step's discarded copy (`earlier`) and its current record (`later`). Returns
- * true if the copy should be replayed:
+/* Chooses between a step's discarded `copy` and its `current` record. Returns true if the copy
+ * should be replayed:
  *
- *     `later` has succeeded       never
- *     `later` has failed          if `earlier` has succeeded
- *     `later` has no outcome yet  always
+ *     `current` has succeeded       never
+ *     `current` has failed          if `copy` has succeeded
+ *     `current` has no outcome yet  always
  */
-bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later);
+bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_record *current);
 /* Derives the idempotency key that a step can pass to external services. `generation` is the value
  * of the step's JOBQ__KEY_GENERATION, or absent. The time of the push tells apart two jobs that
  * were given the same id. */

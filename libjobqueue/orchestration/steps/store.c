@@ -954,7 +954,7 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
      * needs that outcome to get past this step to the undos of later ones. */
     discarded = step_attachment(job, JOBQ__KEY_DISCARDED, step);
     if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
-        jobq__step_got_further(&earlier, &step->record)) {
+        jobq__step_prefers_copy(&earlier, &step->record)) {
         step->record = earlier;
         step->is_stored = true;
     }

@@ -520,7 +520,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
 
     jobq__scheduler_set_clock(scheduler, round.now_ms);
     queue->round_ended_mono_ms = scheduler->now_ms;
-    if (round.found_lock) /* another transaction has locked a job that the round needs */
+    if (round.found_locked_job) /* another transaction has locked a job that the round needs */
         delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_stored */ false);
     if (!round.committed) { /* another process has the claim */
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules failure hooks (the `failed` callbacks of handlers). When a job dies, a hook job is
- * inserted atomically into an internal queue. It is reserved and run like other jobs, but is
- * excluded from statistics and never becomes a dead job. It is logged and discarded after three
- * tries, or if no worker has a handler in time.
+ * Gets a handler's `failed` callback run after its job has failed for good (is "dead"), even if the
+ * worker crashes in between. The store write that marks the job dead also inserts a "hook", an
+ * internal job that runs the callback. Each queue has a separate hook queue for these.
  *
- * The hook queues are polled after a job dies in this worker, after a wakeup that finds no job, at
- * each lease renewal, and when a hook's retry is due.
+ * A hook is reserved and run like other jobs, but is excluded from statistics and never becomes a
+ * dead job. It is logged and discarded after three tries, or if no worker has a handler in time.
+ *
+ * The caller is the scheduler, the part of a worker that fetches jobs and stores their outcomes. An
+ * `inflight` is a job or hook that it has reserved. The sections follow the life of a hook.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
 #define JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
@@ -15,38 +17,66 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__hooks {
-    jobq_slice *queues;  /* the internal failure-hook queue of each queue */
-    jobq_slice *watched; /* see jobq__hooks_watch */
+    jobq_slice *queues;  /* the name of the hook queue for each of the worker's queues */
+    jobq_slice *watched; /* the buffer for the result of jobq__hooks_watch */
     int64_t polled_ms;   /* when the hook queues were last polled; 0 = never */
-    bool retry_pending;  /* a hook awaits a retry */
-    /* When the last retry is due, when to poll again, and when to stop waiting for maintenance to
-     * make the retry ready. 0 = unset. */
+
+    /* A hook that has failed is delayed, and the store's maintenance later makes it ready again.
+     * The worker polls for it at retry_due_ms. If maintenance is late, the worker repeats the poll
+     * at poll_again_ms, until give_up_ms. retry_pending is true during this whole wait.
+     *
+     * poll_again_ms also serves any other postponed poll. A time of 0 is not set. */
+    bool retry_pending;
     int64_t retry_due_ms, poll_again_ms, give_up_ms;
 } jobq__hooks;
 
+/* Allocates the arrays of scheduler->hooks. Returns 0 or an error code. */
 int jobq__hooks_init(jobq__scheduler *scheduler);
 void jobq__hooks_free(jobq__scheduler *scheduler);
-/* Replaces the dead job's retry policy with the one for hooks. */
-void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy);
-/* Schedules a poll if marking the job dead inserted a hook job. */
+
+/* ---- 1. a job dies --------------------------------------------------------------------------- */
+
+/* Whether the write of this job's outcome must also insert a hook. */
+bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Call after that write. If it has inserted a hook, this schedules a poll to fetch it. */
 void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflight *inflight);
-/* Call in a process that replaces a crashed one, to find the hooks which that one was expecting. */
-void jobq__hooks_recover(jobq__scheduler *scheduler);
-/* Loads the dead jobs of the fetched hooks, so that the children need no connection for that. */
-void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler);
-/* Records the result of a fetch from the hook queues. */
+
+/* ---- 2. the hook is fetched ------------------------------------------------------------------ */
+
+/* Hook queues are usually empty, so ordinary fetches leave them out. They are polled after a job
+ * dies in this worker, after a wakeup that finds no job, at each lease renewal, and when a hook's
+ * retry is due. */
+
+/* Call before the scheduler chooses its next action. Sets scheduler->input.hooks, which says when
+ * to poll, and whether the worker should wait for a hook before it exits. */
+void jobq__hooks_update_input(jobq__scheduler *scheduler);
+/* Call after a poll, the store request `exchange`, has returned `fetched` hooks. Decides whether
+ * and when to poll again. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched);
-/* Tells the scheduling policy (scheduler->input) when to poll, and whether hooks are pending. */
-void jobq__hooks_update_input(jobq__scheduler *scheduler);
-/* Discards a hook that has failed permanently, so that it never becomes a dead job. */
-void jobq__hooks_adjust_disposition(jobq__inflight *inflight);
-/* Call when the store has replied to a hook's own outcome. Logs a failure and expects the retry. */
-void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight);
-/* Returns `served` followed by the hook queues, and updates `count`. */
+/* Returns the queues on which an idle worker waits for work: the *count ordinary queues in
+ * `served`, followed by the hook queues. Updates *count. */
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,
                                     size_t *count);
-/* Whether a hook job must be inserted together with the job's outcome. */
-bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Call in a process that replaces a crashed one. Schedules polls for the hooks that the crashed
+ * process may have been waiting for. */
+void jobq__hooks_recover(jobq__scheduler *scheduler);
+
+/* ---- 3. the hook runs ------------------------------------------------------------------------ */
+
+/* Turns `policy`, the options of the dead job, into the tries, backoff and timeout of its hook. */
+void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy);
+/* A callback receives the dead job. This reads those jobs for the fetched hooks, so that the child
+ * processes that run the callbacks need no store connection for that. */
+void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler);
+
+/* ---- 4. the hook ends ------------------------------------------------------------------------ */
+
+/* Call before an outcome is stored. If the retry policy's decision (the disposition) would make a
+ * hook a dead job, this changes it so that the hook is deleted. */
+void jobq__hooks_adjust_disposition(jobq__inflight *inflight);
+/* Call when the store has replied to the write of a hook's outcome. If the hook has failed, this
+ * logs that, and schedules a poll for any retry. */
+void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 
 #endif

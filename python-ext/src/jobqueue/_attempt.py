@@ -13,10 +13,10 @@ interrupt is raised only inside such a call. It is JobTimeout, or JobStop if a s
 cancellation cannot wait for the job.
 
 A handler may use steps (steps.py), which are parts of it whose results are stored. A step can
-suspend the job, so that the handler ends now and runs again later. A step can also have an undo,
-such as a refund for a charge. If the handler calls fail() or does not catch a step's failure, the
-job is suspended, and later runs replay the handler to reach each undo. Only then is the job dead
-(permanently failed).
+suspend the job, so that the handler ends now and runs again later.
+
+Start reading at Attempt._run_stages(); the sections after it have the details of each stage.
+FailureHookAttempt, at the end, uses the same stages to run a handler's `failed` callback.
 """
 from __future__ import annotations
 
@@ -231,6 +231,8 @@ class Attempt:
         failed = "aborted" if isinstance(self.error, RetryAfter) else "internal_error"
         return _SENTRY_STATUSES.get(self.outcome, failed)
 
+    # ---- database connections ----------------------------------------------------------------
+
     def _check_connections(self) -> bool:
         """Pings the connections of Worker.add_connection(), and returns whether all are alive.
 
@@ -246,14 +248,16 @@ class Attempt:
         return bool(ok)
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
+        """Yields the rollbacks to run. `awaited` says whether the job has run async code."""
         failed = self.outcome != _core.OUTCOME_DONE
         return self.transactions.rollbacks(last=last, failed=failed, awaited=awaited)
 
     def _end_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
         """Rolls back and reports the transactions that the previous stage has left open.
 
-        A transaction that a database driver began implicitly stays open until the `last` call if
-        the job has succeeded, because a listener or cleanup may still commit it. `after_listeners`
+        This runs after the handler, after the listeners, after each cleanup, and one `last` time.
+        If the job has succeeded, a transaction that a database driver began implicitly stays open
+        until that last call, because a listener or cleanup may still commit it. `after_listeners`
         means that a listener has left the transaction open, which must not fail the job.
         """
         for rollback in self._rollbacks(last, self.runner.awaited):
@@ -280,7 +284,7 @@ class Attempt:
         if not is_explained_by_exception:
             log_open_transaction(connection)
 
-    # ---- outcome -----------------------------------------------------------------------------
+    # ---- turning results and exceptions into the outcome -------------------------------------
 
     def _set_outcome(self, outcome: int, delay_ms: int = _USE_BACKOFF) -> None:
         self.outcome = outcome
@@ -308,19 +312,19 @@ class Attempt:
         self.explicit_outcome = True
         return True
 
-    def _handle_result(self, ok: bool, value: Any) -> bool:
-        """Sets the outcome if a call failed. Returns whether the attempt continues."""
+    def _check_call(self, ok: bool, value: Any) -> bool:
+        """Takes the result of a call(), and returns `ok`. An exception sets the outcome."""
         if ok:
             return True
         if isinstance(value, SystemExit):
             self._handle_exit(value)
         elif self.job.is_suspended():
-            self._log_ignored(value)
+            self._log_ignored_exception(value)
         else:
             self._handle_exception(ungrouped(value))
         return False
 
-    def _log_ignored(self, error: BaseException) -> None:
+    def _log_ignored_exception(self, error: BaseException) -> None:
         """Warns of an exception that a suspension overrides. The next run may raise it again."""
         others = error.split(Suspended)[1] if isinstance(error, BaseExceptionGroup) else error
         if others is None or any(isinstance(e, Suspended) for e in exception_chain(others)):
@@ -329,7 +333,7 @@ class Attempt:
         log.warning(message, self.job.name, self.job.id, exc_info=others)
 
     def _handle_exception(self, error: BaseException) -> None:
-        kind, interrupt_error = self._received_interrupt()
+        interrupt, interrupt_error = self._received_interrupt()
         # An async handler is interrupted by cancelling it. Report the JobTimeout or JobStop.
         if interrupt_error is not None and isinstance(error, asyncio.CancelledError):
             error = interrupt_error.with_traceback(error.__traceback__)
@@ -338,7 +342,7 @@ class Attempt:
             log_exception("a handler that had already set its job's outcome", error)
             return
         record_error(self.job, error)
-        self._classify_exception(error, kind)
+        self._classify_exception(error, interrupt)
         if self.outcome != _core.OUTCOME_STOPPED:
             self._log_failure(error)
 
@@ -353,13 +357,13 @@ class Attempt:
         """Makes this child process exit instead of running another job."""
         self.core.retire(reason)
 
-    def _classify_exception(self, error: BaseException, kind: int) -> None:
-        """Sets the outcome for an exception. `kind` is the INTERRUPT_* received, or 0."""
+    def _classify_exception(self, error: BaseException, interrupt: int) -> None:
+        """Sets the outcome for an exception. `interrupt` is the INTERRUPT_* received, or 0."""
         if isinstance(error, PayloadError) and error._argument_mismatch:
             self._set_outcome(_core.OUTCOME_UNDECODABLE)
-        elif kind == _core.INTERRUPT_TIMEOUT and _is_caused_by_timeout(error):
+        elif interrupt == _core.INTERRUPT_TIMEOUT and _is_caused_by_timeout(error):
             self._set_outcome(_core.OUTCOME_TIMED_OUT)
-        elif kind == _core.INTERRUPT_STOP and isinstance(error, JobStop):
+        elif interrupt == _core.INTERRUPT_STOP and isinstance(error, JobStop):
             self._set_outcome(_core.OUTCOME_STOPPED)
         elif not may_retry(self.job, error):
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
@@ -369,7 +373,7 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_FAILED)
 
     def _store_result(self, result: Any) -> None:
-        """Records the result. If that fails, the error is logged and the job is still done."""
+        """Records the return value. If that fails, it logs the error; the job is still done."""
         if self.job.is_suspended():
             return
         task = self.declared_task
@@ -390,7 +394,7 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_EXITED)
             self._log_failure(error)
 
-    # ---- stages ------------------------------------------------------------------------------
+    # ---- finding the handler -----------------------------------------------------------------
 
     def _accept_payload(self) -> bool:
         """Returns whether the payload was decoded. If it was not, fails the attempt."""
@@ -418,11 +422,11 @@ class Attempt:
             return True
         if worker._resolver is not None:
             ok, handler = self.runner.call(worker._resolver, self.job.name)
-            if not self._handle_result(ok, handler):
+            if not self._check_call(ok, handler):
                 return False
             if handler is not None:
                 ok, may_run = self.runner.call(self._use_resolved, handler)
-                return self._handle_result(ok, may_run) and bool(may_run)
+                return self._check_call(ok, may_run) and bool(may_run)
         self._set_outcome(self.core.missing_handler_outcome(self.job.name))
         return False
 
@@ -444,6 +448,8 @@ class Attempt:
             self.failure_hook, concurrent, options = split_options(
                 handler.name, handler.function, handler.options
             )
+
+        # True means that the job was already delivered with these options.
         if self.core.set_resolved_options(options):
             return True
 
@@ -458,6 +464,8 @@ class Attempt:
         self._set_outcome(_core.OUTCOME_UNSTARTED)
         return False
 
+    # ---- running the handler -----------------------------------------------------------------
+
     def _event(self, name: str, data: dict[str, Any] | None = None) -> Event:
         return Event(name, self.job, self.job.queue, self.worker.queue.connection, data or {})
 
@@ -466,11 +474,11 @@ class Attempt:
         if listeners:
             error = self.runner.fire(listeners, self._event("job.processing"), stop_on_error=True)
             if error is not None:
-                self._handle_result(False, error)
+                self._check_call(False, error)
                 return
             if self.job._interrupt:  # a listener swallowed the interrupt
                 return
-        if self.worker._middleware:
+        if self.worker._middleware:  # start at position 0; the last middleware calls the handler
             ok, value = self.core.call(self._call_middleware, (0, self.job.payload))
         else:
             assert self.handler is not None
@@ -500,11 +508,20 @@ class Attempt:
         if self.job._has_steps and self._apply_undo_outcome(None if ok else value):
             return
         if not ok:
-            self._handle_result(ok, value)
+            self._check_call(ok, value)
         elif self.job._outcome is not None:
             self._apply_explicit_outcome()
         elif value is not None:
             self._store_result(value)
+
+    # ---- undoing steps -----------------------------------------------------------------------
+
+    # A step can have an undo, such as a refund for a charge. A job with undos fails in stages:
+    #
+    # 1. The handler calls fail(), or does not catch a step's failure. The job is suspended.
+    # 2. Later runs "replay" the handler: it starts from the top, and each finished step returns or
+    #    raises its stored outcome. That is how a run reaches the undos. job.is_undoing() is true.
+    # 3. When check_undos() finds that all have run, the job is dead (permanently failed).
 
     def _apply_undo_outcome(self, error: BaseException | None) -> bool:
         """Handles the end of a handler that has steps. `error` is its exception, if it raised.
@@ -565,6 +582,8 @@ class Attempt:
             return False
         return error is None or (_is_raised_by_step(error) and job.is_undoing())
 
+    # ---- middleware --------------------------------------------------------------------------
+
     def _call_next_finished(self) -> bool:
         return all(
             inspect.getcoroutinestate(c) == inspect.CORO_CLOSED for c in self.call_next_coroutines
@@ -586,19 +605,20 @@ class Attempt:
             if self.finished:
                 raise RuntimeError("call_next() cannot be called after the job has ended")
             result = self._call_middleware(position + 1, new_payload)
-            return self._adapt_result(_then(result, remember))
+            return self._adapt_to_middleware(_then(result, remember))
 
         result = self.worker._middleware[position](self.job, payload, call_next)
         # A middleware that returns None passes on the result of call_next().
         return _then(result, lambda value: inner_result if value is None else value)
 
-    def _adapt_result(self, result: Any) -> Any:
+    def _adapt_to_middleware(self, result: Any) -> Any:
         """Returns what call_next() gives the middleware that called it.
 
         A synchronous middleware gets the final result, even from an async handler. An async
         middleware gets an awaitable, even from a synchronous handler.
         """
-        # With blocks_caller_loop, the running loop belongs to the code that called run_next().
+        # A running event loop normally means an async middleware. The exception is async code that
+        # has called Worker.run_next(): its loop is running too, but is blocked by that call.
         caller_is_async = is_loop_running() and not self.runner.blocks_caller_loop
         if not is_awaitable(result):
             check_result(result)  # rejects a generator
@@ -613,6 +633,8 @@ class Attempt:
             return value
         finally:
             del value  # avoids a reference cycle through an exception's traceback
+
+    # ---- the outcome event -------------------------------------------------------------------
 
     def _fire_outcome_event(self) -> None:
         listeners, event = self._outcome_event()
@@ -695,7 +717,7 @@ class FailureHookAttempt(Attempt):
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
         if self.failure_hook is not None and not self.job._interrupt:
-            self._handle_result(*self.runner.call(self.failure_hook, self.info, error))
+            self._check_call(*self.runner.call(self.failure_hook, self.info, error))
 
     def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
         """Logs the dead job and fires job.failed. Returns False if a listener called sys.exit()."""
@@ -704,7 +726,7 @@ class FailureHookAttempt(Attempt):
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)
         exit_request = self.runner.fire(listeners, event)
-        return exit_request is None or self._handle_result(False, exit_request)
+        return exit_request is None or self._check_call(False, exit_request)
 
     def _log_failure(self, error: BaseException) -> None:
         assert self.info is not None

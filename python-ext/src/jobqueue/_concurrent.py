@@ -126,7 +126,7 @@ class ConcurrentAttempt(Attempt):
                 listeners, self._event("job.processing"), stop_on_error=True
             )
             if error is not None:
-                self._handle_result(ok=False, value=error)
+                self._check_call(ok=False, value=error)
                 return
         # Start at middleware 0. The last middleware calls the handler.
         result = await self.runner.acall(self._call_middleware, 0, self.job.payload)

@@ -1,17 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores jobs of one priority. This is the fast path for jobs without a unique key, delay or
--- condition. push_checked.lua handles all other pushes.
+-- guard (a Lua condition from the application). push_checked.lua handles all other pushes.
 --
--- A job normally becomes ready: it is appended to the stream of its priority, and the hash :ids
--- maps its id to that entry. A job that has a group (such as a customer) becomes blocked instead,
--- until the group's concurrency and rate limits allow it to run.
+-- A job normally becomes ready: it is appended to the stream of its priority (:p0 to :p9), as the
+-- field "j" of an entry, and the hash :ids maps its id to that entry. A job that has a group (such
+-- as a customer) is "blocked" instead: it waits in the hash :jobs until the group's concurrency and
+-- rate limits allow it to run.
 --
 -- Redis creates each function and table again for every call, which takes a large part of the time
 -- for one job. The script therefore handles three cases, cheapest first, and defines helpers only
 -- when it needs them.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names; ":ids" is short for
+--              "{prefix:queue}:ids"
 --   ARGV[1]    priority
 --   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (the application chose the
 --              ids, so they may be duplicates; never set on a Cluster)
@@ -40,6 +42,8 @@ local first_job_arg = FIRST_ID_ARG + count
 local settings =
     redis.call('MGET', queue .. ':priorities', queue .. ':capacity', queue .. ':next_due')
 local used_priorities, capacity, next_due = settings[1], settings[2], settings[3]
+
+-- Give up if this priority has no stream. The first test is a shortcut for a queue with one stream.
 if used_priorities ~= priority and not (used_priorities or ''):find(priority, 1, true) then
     return nil
 end
@@ -87,12 +91,16 @@ local function has_any_field(key, fields)
     return false
 end
 
--- Returns false if all ids are certainly unused. An id may belong to another queue if :routes lists
--- it, or if it looks like a generated id and contains the tag (name hash) of a queue in :tags.
+-- Returns false if all ids are certainly unused. An id must be unique across all queues, so this
+-- also checks the two store-wide hashes (under PREFIX) that lead from an id to its queue:
+--
+--   :routes  has an entry for each custom id.
+--   :tags    has a short hash ("tag") of each queue's name, which that queue's generated ids
+--            contain. A custom id that contains a known tag could equal one of those.
 local function may_have_duplicate(ids)
     local is_seen, tags = {}, {}
     for _, id in ipairs(ids) do
-        if is_seen[id] or id:find('^malformed%-') then -- the ids of undecodable entries
+        if is_seen[id] or id:find('^malformed%-') then -- reserved for undecodable jobs
             return true
         end
         is_seen[id] = true
@@ -120,11 +128,12 @@ if is_bounded then
     end
 end
 
--- The first write below allocates memory, so at maxmemory the script fails before it stores a job.
+-- Redis enforces maxmemory only at a script's first write, and only if that write allocates memory.
+-- Each branch begins with such a write, so that a full server rejects the whole push.
 if have_groups then
     local meta, records = new_meta(current_time(), current_time()), {}
     for i = 1, count do
-        meta.sequence = next_sequence(queue)
+        meta.sequence = next_sequence(queue) -- keeps the push order within a millisecond
         records[i] = {
             id = ARGV[FIRST_ID_ARG + i - 1], priority = priority, meta = encode_meta(meta),
             job = ARGV[first_job_arg + i - 1],
@@ -134,7 +143,7 @@ if have_groups then
 else
     if has_due_jobs then
         fail_at_maxmemory(queue)
-        promote_earlier_jobs(queue)
+        promote_earlier_jobs(queue) -- moves the due delayed jobs to the streams, ahead of these
     end
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end

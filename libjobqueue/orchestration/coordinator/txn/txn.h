@@ -1,60 +1,69 @@
 /* SPDX-License-Identifier: MIT
  *
- * A transaction on the ordered key-value map in which a queue keeps its limits, schedules and
- * flows (doc/internals/coordination.md). It caches the keys that it reads, collects changes in
- * memory, and applies them with one atomic commit.
+ * Besides its jobs, each queue has an ordered key-value map for its limits, schedules and flows
+ * (chains, batches and graphs). This is a transaction on that map. It caches the keys that it
+ * reads, collects changes in memory, and applies them with one atomic commit. For example, a
+ * callback of jobq__txn_run could do this:
  *
- * A transaction that changes existing keys must first take the queue's claim, a lock that expires.
- * If process A is so slow that its claim expires and B takes it, A's commit fails. Before that
- * commit, A may read some keys from before B's changes and some from after, so it must not crash on
- * keys that contradict each other.
+ *     key = jobq__txn_key(txn, JOBQ__KEY_BATCH, id);
+ *     if (!jobq__txn_get(txn, key).p) {
+ *         jobq__encode_text(jobq__txn_encoder(txn), "cancelled");
+ *         jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+ *     }
  *
  * The first error is kept in `error`. Later calls do nothing, reads find nothing, and the commit
  * returns that error, so callers need not check each step. Slices that a transaction returns stay
- * valid until it is freed.
+ * valid until it is freed. A slice is "absent" if its pointer is NULL.
  *
- * The main user is the coordinator, which processes a queue's timers and its journal (event log) in
- * iterations called "rounds". A slice is "absent" if its pointer is NULL.
+ * A transaction that changes existing keys must first take the queue's "claim", a lock that
+ * expires.
+ *
+ * The main user is the coordinator, which processes a queue's timers and its journal (the log of
+ * job events) in iterations called "rounds". See doc/internals/coordination.md.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
 #include "driver/codec.h"
 
-/* The first byte of every key. Each kind belongs to the module that is named beside or above it.
- * "The index" is the map of an internal queue, which holds store-wide data (index.h). */
+/* The first byte of every key, which says what its value is. The kinds that are marked "store-wide"
+ * exist only in the map of one internal queue (index.h). */
 typedef enum {
-    JOBQ__KEY_COPY = '!',             /* api/admin/copy.c; only in the index; sorts first */
-    JOBQ__KEY_TIMER = 't',            /* txn/timers.c */
-    JOBQ__KEY_ARRIVAL_CURSOR = 'a',   /* coordinator/inputs.c */
-    JOBQ__KEY_FAILURE = 'E',          /* coordinator/round.c */
-    JOBQ__KEY_ASIDE = 'x',            /* txn/aside.c */
-    JOBQ__KEY_ASIDE_RETRY = 'X',      /* txn/aside.c */
-    JOBQ__KEY_BATCH = 'B',            /* api/admin/cancelled_batches.c; only in the index */
-    JOBQ__KEY_RESTART = 'w',          /* api/admin/restarts.c; only in the index */
-    JOBQ__KEY_LONG_WAIT = 'W',        /* worker/scheduler/long_wait.c; only in the index */
-    JOBQ__KEY_EXTERNAL_RECORDS = 'e', /* api/admin/external_records.c; only in the index */
-    /* limits/ */
-    JOBQ__KEY_GROUP = 'g',
-    JOBQ__KEY_RUNNABLE = 'r',
-    JOBQ__KEY_WAIT_LIST = 'h',
-    JOBQ__KEY_QUEUE_STATE = 'q',
-    JOBQ__KEY_GROUP_RULE = 'l',
-    JOBQ__KEY_SHARED_RULES = 'L',
+    JOBQ__KEY_COPY = '!',             /* store-wide: `jobqueue copy` is unfinished; sorts first */
+    JOBQ__KEY_TIMER = 't',            /* a time at which a round must run (timers.h) */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a',   /* where rounds continue to read about newly waiting jobs */
+    JOBQ__KEY_FAILURE = 'E',          /* the error of the queue's last round */
+    JOBQ__KEY_ASIDE = 'x',            /* a timer or event that could not be processed (aside.h) */
+    JOBQ__KEY_ASIDE_RETRY = 'X',      /* when those are tried again */
+    JOBQ__KEY_BATCH = 'B',            /* store-wide: a batch that a framework has cancelled */
+    JOBQ__KEY_RESTART = 'w',          /* store-wide: a request to restart some workers */
+    JOBQ__KEY_LONG_WAIT = 'W',        /* store-wide: when a slow queue was last reported */
+    JOBQ__KEY_EXTERNAL_RECORDS = 'e', /* store-wide: job data that a framework keeps elsewhere */
+
+    /* limits/. A group is a set of jobs that share limits, such as those of one customer. */
+    JOBQ__KEY_GROUP = 'g',        /* a group's use of its limits */
+    JOBQ__KEY_RUNNABLE = 'r',     /* a group that may start a job, sorted by whose turn it is */
+    JOBQ__KEY_WAIT_LIST = 'h',    /* jobs that wait for the same condition (limits/lanes.h) */
+    JOBQ__KEY_QUEUE_STATE = 'q',  /* the whole queue's use of its limits */
+    JOBQ__KEY_GROUP_RULE = 'l',   /* the limits that are set for one group */
+    JOBQ__KEY_SHARED_RULES = 'L', /* all other limits that are set in the queue */
+
     /* schedules/ */
-    JOBQ__KEY_SCHEDULE = 's',
-    JOBQ__KEY_SCHEDULE_CLOCK = 'S',
-    JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* only in the index (txn/index.h) */
+    JOBQ__KEY_SCHEDULE = 's',          /* a schedule and its next run */
+    JOBQ__KEY_SCHEDULE_CLOCK = 'S',    /* the time of the last write, to detect a clock change */
+    JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* store-wide: which queue has a schedule */
+
     /* flows/ */
-    JOBQ__KEY_FLOW = 'f',
-    JOBQ__KEY_FLOW_DATA = 'F',
-    JOBQ__KEY_DAMAGED_FLOW = 'D',
-    JOBQ__KEY_UNFINISHED_FLOW = 'U',
-    JOBQ__KEY_FLOW_ALIAS = 'A',
-    /* txn/outbox.c */
-    JOBQ__KEY_OUTBOX = 'o',
-    JOBQ__KEY_LAST_SENT = 'O',
-    JOBQ__KEY_LAST_RECEIVED = 'I'
+    JOBQ__KEY_FLOW = 'f',            /* a flow's state and counts */
+    JOBQ__KEY_FLOW_DATA = 'F',       /* its other records, such as its jobs and their results */
+    JOBQ__KEY_DAMAGED_FLOW = 'D',    /* marks a damaged flow for `jobqueue doctor` */
+    JOBQ__KEY_UNFINISHED_FLOW = 'U', /* marks an unfinished one, likewise */
+    JOBQ__KEY_FLOW_ALIAS = 'A',      /* maps the application's id for a flow to the generated id */
+
+    /* Messages between queues, for flows whose jobs are in several (outbox.h). */
+    JOBQ__KEY_OUTBOX = 'o',       /* a message that has yet to be delivered */
+    JOBQ__KEY_LAST_SENT = 'O',    /* the number of the last message to a queue */
+    JOBQ__KEY_LAST_RECEIVED = 'I' /* the same from a queue, to detect duplicates */
 } jobq__key_kind;
 
 typedef struct {
@@ -106,6 +115,9 @@ void *jobq__txn_alloc(jobq__txn *txn, size_t n);
 jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes); /* absent stays absent */
 /* Returns the allocator behind jobq__txn_alloc. If it fails, the caller must set `error`. */
 jobq__arena *jobq__txn_arena(jobq__txn *txn);
+
+/* ---- building keys and values ---------------------------------------------------------------- */
+
 /* To build a key or value, write to the empty buffer from jobq__txn_encoder. Then call
  * jobq__txn_encoded for a copy that the transaction owns. There is only one such buffer. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
@@ -138,6 +150,12 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
 /* Reads waiting jobs into each of the ranges, without reserving them (see jobq_peek). */
 void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies);
 
+/* ---- taking the claim ------------------------------------------------------------------------ */
+
+/* If process A is so slow that its claim expires and B takes it, A's commit fails. Before that
+ * commit, A may read some keys from before B's changes and some from after, so it must not crash on
+ * keys that contradict each other. */
+
 /* Takes the claim, and reads the journal and what was prefetched. In `read`, the caller sets how
  * long the claim lasts, whether to take it from another process, and how much of the journal to
  * read. Returns 1 on success, 0 if another process has the claim, or an error code. */
@@ -157,6 +175,8 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
  * of the library has added to the value that was read (driver/codec.h). */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
+
+/* The same commit can also change the queue's jobs and its journal. */
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push); /* enqueues a job */
 void jobq__txn_append(jobq__txn *txn, jobq_slice message);  /* to the queue's journal */
 /* Jobs that a concurrency or rate limit holds back wait in ordered lists ("lanes"). This moves a
@@ -164,6 +184,9 @@ void jobq__txn_append(jobq__txn *txn, jobq_slice message);  /* to the queue's jo
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move);
 /* Makes the first jobs of a lane ready to run. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
+
+/* ---- committing ------------------------------------------------------------------------------ */
+
 /* Adds the writes, pushes and messages of `other`, which must outlive the commit. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);
 /* Returns false once the commit is large, well before any size limit. Work of unbounded size

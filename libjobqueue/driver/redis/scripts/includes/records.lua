@@ -1,24 +1,30 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes records: the delayed, blocked, done and dead jobs in the hash :jobs. A record
--- consists of the metadata, priority (1 byte), state (1), reason of death (1), a time (8) and the
--- job.
+-- Encodes and decodes the jobs that workers cannot fetch: those that are delayed, blocked (waiting
+-- for a concurrency or rate limit), done or dead. Each is a "record", a binary string that is
+-- stored under the job's id in the hash "{prefix:queue}:jobs". Ready and reserved jobs are entries
+-- of Redis streams instead. A record has these fields:
 --
--- The field `time` depends on the state. Waiting jobs have their due time in the metadata, and use
--- this field for a marker instead:
---
---   dead     when the job died
---   done     when its retention ends
---   delayed  IS_SUCCESSOR if it waits for another job to release its unique key, otherwise 0
---   blocked  GOES_FIRST if it is ahead of the other jobs that wait for the same limit, otherwise 0
+--   meta      RDS_META_SIZE bytes  its counters and times, such as its due time (metadata.lua)
+--   priority  1 byte               0 to 9
+--   state     1 byte               JOBQ_DELAYED, JOBQ_BLOCKED, JOBQ_DONE or JOBQ_DEAD
+--   reason    1 byte               why the job is dead
+--   time      8 bytes              when a dead job died, or when a done job's retention ends
+--   job       the rest             its id, name, options and payload (job.lua)
 
 --- @include "includes/base"
 --- @include "includes/metadata"
 
 local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', RDS_META_SIZE + 11 -- the fields take 11 bytes
+
+-- A delayed or blocked job needs no `time`, so that field holds 0 or the one flag of its state:
+--
+--   delayed  IS_SUCCESSOR  it waits for another job to release the unique key that both have
+--   blocked  GOES_FIRST    it is ahead of the other jobs that wait for the same limit
 local IS_SUCCESSOR, GOES_FIRST = 1, 1
 
--- The location of a job that is a record. Other jobs are at "priority:entry id" in a stream.
+-- Scripts describe where a job is stored with a string, its location. That is this constant for a
+-- record, and "priority:entry id" for an entry of a stream.
 local IN_RECORDS = 'r'
 
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
@@ -27,7 +33,8 @@ local INDEX_OF_STATE = {
     [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':done', [JOBQ_DEAD] = ':dead',
 }
 
--- `priority` may be the number of a stream (includes/streams.lua), and is reduced to 0 to 9.
+-- Each priority has two streams, such as 3 and 13 (streams.lua). A caller that takes a job out of a
+-- stream may pass either number as `priority`.
 local function encode_record(encoded_meta, priority, state, reason, time, job)
     return encoded_meta ..
         struct.pack(RECORD_FIELDS, priority % RDS_PRIORITIES, state, reason, time) .. job
