@@ -13,7 +13,7 @@
 #include "driver/mysql/sql/queries/control.sql.inc"
 
 /* The columns of SQL_JOBS_TO_CHANGE_GET. */
-enum { INDEX, RESULT, SEQ, HAS_ATTACHMENTS, FENCE, JOURNAL_COLUMNS };
+enum { INDEX, RESULT, SEQ, HAS_ATTACHMENTS, FENCE, FIRST_JOURNAL_COLUMN };
 
 /* Moves the job in `row`, which is change->ids[i], and sets its result. Each job needs its own
  * UPDATE, which fails if the job's unique key is taken in the target. */
@@ -32,7 +32,7 @@ static int move_job(mysql_store *store, const jobq_queue_change *change, const j
     change->results[i] = (int)row->integer(row, RESULT);
     if (change->results[i] != 0 || change->dry_run)
         return 0;
-    rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job);
+    rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
     if (rc < 0)
         return rc;
     rc = jobq__mysql_run(store, SQL_JOB_QUEUE_SET,

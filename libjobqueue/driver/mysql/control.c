@@ -259,7 +259,7 @@ typedef struct {
  * coming deletion in the journal. */
 static int collect_jobs_to_clear(mysql_store *store, clear_call *call, int state)
 {
-    enum { SEQ, KEY, JOURNAL_COLUMNS };
+    enum { SEQ, KEY, FIRST_JOURNAL_COLUMN };
     const mysql_arg limit = int_arg((int64_t)(call->limit - call->count));
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(
@@ -270,7 +270,7 @@ static int collect_jobs_to_clear(mysql_store *store, clear_call *call, int state
         mysql_journal_job job;
 
         call->seqs[call->count++] = rows->integer(rows, SEQ);
-        if (jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job) < 0)
+        if (jobq__mysql_read_journal_job(store, rows, FIRST_JOURNAL_COLUMN, &job) < 0)
             return jobq__error_nomem();
         jobq__mysql_journal_change(store, &job,
                                    (jobq_journal_entry){.event = JOBQ_JOB_EVENT_CLEARED});

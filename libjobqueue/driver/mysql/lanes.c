@@ -151,7 +151,7 @@ static int update_jobs(mysql_store *store, const move_lists *lists)
 
 static int move_chunk(mysql_store *store, jobq_slice queue, const jobq_move *moves, size_t count)
 {
-    enum { SEQ, AVAILABLE_AT, JOURNAL_COLUMNS };
+    enum { SEQ, AVAILABLE_AT, FIRST_JOURNAL_COLUMN };
     int64_t seqs[MOVES_PER_QUERY];
     move_lists lists = {0};
     jobq__sql_rows *rows;
@@ -165,7 +165,7 @@ static int move_chunk(mysql_store *store, jobq_slice queue, const jobq_move *mov
         const jobq_move *move = find_move(moves, count, rows->integer(rows, SEQ));
         mysql_journal_job job;
 
-        rc = jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job);
+        rc = jobq__mysql_read_journal_job(store, rows, FIRST_JOURNAL_COLUMN, &job);
         if (rc == 0 && move &&
             is_unchanged_since_peek(move->job, &job, rows->integer(rows, AVAILABLE_AT)))
             add_move(store, &lists, move, &job);

@@ -221,7 +221,7 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool include_plain
         CANCEL,
         HAS_ATTACHMENTS,
         IS_AWAITING,
-        JOURNAL_COLUMNS
+        FIRST_JOURNAL_COLUMN
     };
     int64_t *seqs =
         jobq_batch_alloc(&store->scratch, batch->exchange->settle_count * sizeof(int64_t));
@@ -248,7 +248,7 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool include_plain
         job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
         job->is_awaiting = rows->integer(rows, IS_AWAITING);
         if (!rows->copy(rows, HISTORY, &store->scratch, &job->history) ||
-            jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job->journal) < 0 ||
+            jobq__mysql_read_journal_job(store, rows, FIRST_JOURNAL_COLUMN, &job->journal) < 0 ||
             !rows->copy(rows, KEY, &store->scratch, &job->contended_key))
             return jobq__error_nomem();
     }

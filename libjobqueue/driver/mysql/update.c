@@ -6,6 +6,8 @@
  *
  * Each change is also written to the journal, the queue's event log (journal.c). That is how a
  * batch learns that its job was deleted, or a concurrency limit that another job wants to run.
+ *
+ * The entry point, jobq__mysql_update_jobs, is at the end.
  */
 #include "driver/lane.h"
 #include "driver/mysql/mysql.h"
@@ -15,15 +17,15 @@
 
 /* The columns of SQL_JOBS_TO_UPDATE_GET. */
 enum {
-    ID_INDEX,        /* the job's position in params->ids */
-    RESULT,          /* 0, or an error code that says why the action is not possible */
-    SEQ,             /* the primary key */
-    STATE,           /* SQL_STATE_* */
-    KEEP_UNTIL,      /* the time of its scheduled deletion in jobqueue_expiry, if any */
-    HAS_ATTACHMENTS, /* whether it has saved progress */
-    FENCE,           /* how often it has been delivered to a worker */
-    KEY_TO_PASS,     /* its unique key if another job waits to take that over, or NULL */
-    JOURNAL_COLUMNS  /* the first of the columns for jobq__mysql_read_journal_job */
+    ID_INDEX,            /* the job's position in params->ids */
+    RESULT,              /* 0, or an error code that says why the action is not possible */
+    SEQ,                 /* the primary key */
+    STATE,               /* SQL_STATE_* */
+    KEEP_UNTIL,          /* the time of its scheduled deletion in jobqueue_expiry, if any */
+    HAS_ATTACHMENTS,     /* whether it has saved progress */
+    FENCE,               /* how often it has been delivered to a worker */
+    KEY_TO_PASS,         /* its unique key if another job waits to take that over, or NULL */
+    FIRST_JOURNAL_COLUMN /* jobq__mysql_read_journal_job reads the columns from here on */
 };
 
 /* The jobs that one statement deletes or makes due. */
@@ -34,8 +36,13 @@ typedef struct {
     bool has_expiries; /* some job has a scheduled deletion in jobqueue_expiry */
 } job_set;
 
-/* Limits count jobs by group, such as a customer, and may add a suffix to the stored name. A retry
- * removes that suffix, so the job becomes available in the group with which it was pushed. */
+/* ---- retrying a job -------------------------------------------------------------------------- */
+
+/* Journals that the job was retried, and that it wants to run in its group, such as a customer.
+ *
+ * If a limit applies to only some jobs of a group, they wait apart from the others, under the
+ * group's name plus a suffix (driver/lane.h). A retry removes that suffix from the stored job, so
+ * the second entry must name the plain group. */
 static void journal_retry(mysql_store *store, mysql_journal_job *job)
 {
     jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
@@ -50,7 +57,7 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
 {
     const int64_t seq = row->integer(row, SEQ), keep_until = row->integer(row, KEEP_UNTIL);
     mysql_journal_job job;
-    int rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job);
+    int rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
 
     rc = rc ? rc : jobq__mysql_run(store, SQL_DEAD_JOB_RETRY, ARGS(int_arg(seq)));
     if (rc == JOBQ_EEXISTS) {
@@ -68,6 +75,8 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     return rc;
 }
 
+/* ---- deleting jobs or running them now ------------------------------------------------------- */
+
 static void journal_deletion(mysql_store *store, mysql_journal_job *job, int64_t state)
 {
     const uint8_t event =
@@ -83,7 +92,7 @@ static int journal_and_add_to_set(mysql_store *store, const jobq__sql_rows *row,
 {
     mysql_journal_job job;
 
-    if (jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job) < 0 ||
+    if (jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job) < 0 ||
         !row->copy(row, KEY_TO_PASS, &store->scratch, &set->keys_to_pass[set->count]))
         return jobq__error_nomem();
     if (action == JOBQ_UPDATE_RUN_NOW)
@@ -114,6 +123,8 @@ static int run_now_or_delete(mysql_store *store, int action, const job_set *set)
     return rc;
 }
 
+/* ---- the operation --------------------------------------------------------------------------- */
+
 /* Cancelled jobs are the only dead jobs that do not count against a queue's capacity, so a retry
  * adds them to the queue's estimated size. If the retry is then refused, the estimate is too high.
  * That is harmless, because a push counts the jobs before it reports a full queue. */
@@ -125,8 +136,9 @@ static int count_retries_against_capacity(mysql_store *store, const jobq_update_
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
-/* Returns 0 if the action applies to the job, or else the reason why not. A job that has run again
- * since the caller read its fence is reported as not found. */
+/* Returns 0 if the action applies to the job, or else the reason why not. A caller that has
+ * inspected the jobs first can pass the delivery counts that it saw in `fences`. A job that has run
+ * again since then is reported as not found. */
 static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
 {
     if (params->fences && row->integer(row, FENCE) > params->fences[i])
@@ -177,6 +189,8 @@ static int update_jobs(mysql_store *store, const jobq_update_params *params)
     rc = count_retries_against_capacity(store, params, seqs);
     if (rc < 0)
         return rc;
+    /* `states` is a bit mask of the states to act on. only_plain refuses the jobs that belong to a
+     * batch or chain, or have saved progress. */
     rc = jobq__mysql_select(
         store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
         ARGS(ids, seqs, int_arg(params->action), int_arg(params->states),

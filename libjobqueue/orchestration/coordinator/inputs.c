@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the work for one "round", an iteration of the coordinator, which applies a queue's limits,
- * schedules and flows (round.h). It also makes the round's commit delete what was processed. The
- * work is read by the same store call that takes the "claim", the queue's lock.
+ * Reads the inputs of the coordinator, and deletes those that it has processed. The coordinator is
+ * the background work that applies a queue's limits, fires its schedules and advances its flows
+ * (chains, batches and graphs). It works in "rounds", each of which is one transaction (round.h).
  *
  * An ordinary round has these inputs, in this order:
  *
@@ -30,7 +30,7 @@ enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
 
 enum { MAX_GROUP_BYTES = JOBQ_LANE_MAX };
 
-/* ---- reading --------------------------------------------------------------------------------- */
+/* ---- reading and decoding the journal -------------------------------------------------------- */
 
 static jobq_slice arrival_cursor_key(jobq__txn *txn)
 {
@@ -53,7 +53,7 @@ static void read_arrivals_after_cursor(jobq__txn *txn, jobq_kv_read *read)
 
     if (read->arrival_count < MAX_ARRIVALS || !has_valid_cursor)
         return;
-    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
+    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next)); /* sets txn->error if it fails */
     if (!txn->error && next.arrival_count > 0) {
         read->arrivals = next.arrivals;
         read->arrival_count = next.arrival_count;
@@ -81,8 +81,9 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
 
-    /* The first byte of a message must name a known module: one of those that also have timers
-     * (limits, schedules and flows), or the pushes and signals of deferred.h. */
+    /* A message is addressed to a module of the coordinator, its "owner", which its first byte
+     * names. The valid owners are limits, schedules and flows (the three that can have timers), and
+     * the two for deferred operations (see is_deferred). */
     in = jobq__record_open(entry->data);
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);
@@ -90,8 +91,9 @@ static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *co
            owner == JOBQ__OWNER_SIGNALS;
 }
 
-/* Returns one decoded entry for each input, or NULL if out of memory. A timer gives an
- * empty entry, and an unreadable entry keeps only its data. */
+/* Returns the decoded entries at the same indexes as the inputs, so that truncate_to_one_commit can
+ * measure them. A timer gives an empty entry, and an unreadable entry keeps only its data. Returns
+ * NULL if out of memory. */
 static const jobq_journal_entry *decode_entries(jobq__txn *txn, const jobq__inputs *inputs)
 {
     jobq_journal_entry *entries = jobq__txn_alloc(txn, inputs->count * sizeof(*entries));
@@ -104,6 +106,8 @@ static const jobq_journal_entry *decode_entries(jobq__txn *txn, const jobq__inpu
     return entries;
 }
 
+/* ---- listing the inputs ---------------------------------------------------------------------- */
+
 /* Shortens the list of inputs to what one commit can handle. has_backlog then says that inputs
  * remain for the next round. */
 static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
@@ -114,7 +118,8 @@ static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
     if (!entries)
         return;
 
-    /* Stop before a signal to a job that an earlier input may only be about to push. */
+    /* One entry may push a job, and a later one send it a signal (a value for which it can wait).
+     * The job exists only after this round has committed, so stop before the signal. */
     count = jobq__deferred_count_processable(entries, inputs->count);
     if (count < inputs->count)
         inputs->has_backlog = true;
@@ -155,6 +160,9 @@ static void list_set_aside_inputs(jobq__txn *txn, jobq__inputs *inputs)
         inputs->count = jobq__aside_read(txn, &inputs->retry, inputs->items, &inputs->next_aside);
 }
 
+/* Takes the "claim", the queue's lock, for claim_ms and lists the inputs. The prefetch calls only
+ * announce reads, which the store call for the claim then performs. Returns 1, 0 if another process
+ * has the claim, or an error code. */
 int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
 {
     int claimed;
@@ -169,7 +177,7 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     if (claimed <= 0)
         return claimed;
 
-    out->retry = jobq__aside_retry_load(txn);
+    out->retry = jobq__aside_retry_load(txn); /* when to retry the set-aside inputs */
     out->is_retry = jobq__aside_retry_is_due(txn, &out->retry);
     out->has_backlog = out->is_retry; /* a retry leaves all new inputs to the next round */
     if (out->is_retry)
@@ -181,16 +189,18 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     return txn->error ? txn->error : 1;
 }
 
-/* Whether the entry is a push or signal from an application's transaction (deferred.h). Only those
- * messages have a job id. */
+/* An application can push or signal a job inside its own database transaction. Where that would
+ * lock rows until it commits, it only writes a message, and a round performs the "deferred"
+ * operation later (deferred.h). These are the only messages that have a job id. */
 static bool is_deferred(const jobq_journal_entry *entry)
 {
     return entry->kind == JOBQ_JOURNAL_MESSAGE && entry->id.n > 0;
 }
 
-/* Called when an attempt has met a locked job, which a deferred push or signal may have needed.
- * Rolls the attempt back and lists the inputs again without those entries, which stay in the
- * journal. Returns false if there is nothing to omit. */
+/* Called when an attempt has failed on a locked job, which a deferred operation may have needed. So
+ * that the other inputs need not wait for the lock, this rolls the attempt back and lists them
+ * again without the deferred ones, which stay in the journal. Returns false, and does not roll
+ * back, if there are none or the round retries set-aside inputs. */
 bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
 {
     jobq_kv_read *read = &inputs->read;
@@ -217,7 +227,7 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
     jobq_journal_entry entry;
     jobq__timer timer;
 
-    if (input->timer.key.p) {
+    if (input->timer.key.p) { /* an input without a timer key is a journal entry */
         if (!jobq__timer_decode(input->timer, &timer))
             return false;
         /* A timer can get here early: an older version of the library could not decode it and set
@@ -244,6 +254,7 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
     jobq_kv_commit *commit = &txn->commit;
     size_t timers = 0, journal_count;
 
+    /* The timers are at the start of the list. Count and delete them. */
     for (; timers < count && inputs->items[timers].timer.key.p; timers++)
         jobq__txn_delete(txn, inputs->items[timers].timer.key);
     jobq__timers_reset_wake_time(txn, &inputs->timers, timers);
@@ -255,15 +266,18 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
     commit->entries = read->entries;
     commit->entry_count = journal_count - commit->arrival_count;
 
+    /* After a full page of arrivals, the next round continues with the following groups. */
     if (commit->arrival_count == MAX_ARRIVALS)
         jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
     else
         jobq__txn_delete(txn, arrival_cursor_key(txn));
 }
 
-/* Resets `round` and gives it the first `count` inputs. `rejected` is NULL except in the last
- * attempt, when round.c has isolated a failing input. That input is not processed again. It gets
- * the error text rejected->problem, which makes jobq__inputs_end set it aside. */
+/* Resets `round` and gives it the first `count` inputs. An input that cannot be processed gets an
+ * error text in `problem` instead, which makes jobq__inputs_end set it aside.
+ *
+ * `rejected` is normally NULL. Once round.c has isolated a failing input, it makes a last attempt
+ * only to set that input aside, and passes the reason in `rejected`. */
 void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
                         jobq__round *round)
 {
@@ -312,6 +326,7 @@ void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char
             first_failed = &round->inputs[i];
     }
 
+    /* The next retry continues at the first set-aside input that this one did not reach. */
     if (inputs->is_retry)
         jobq__aside_end_retry(txn, inputs->retry,
                               count < inputs->count ? inputs->items[count].aside.key

@@ -13,12 +13,16 @@
  * 4. derives each flow's state from its counters, and pushes the callbacks of finished flows;
  * 5. stores the summaries, and cancels the jobs of stopped flows (cancel_members.c).
  *
- * A flow is "stopped" if it was cancelled, or if its producer gave up before storing all members.
+ * The callbacks are `then`, `catch` and `finally`, as in a Laravel batch, and run as jobs too. A
+ * flow is "stopped" if it was cancelled, or if its producer gave up before storing all members.
  *
  * The child jobs that a job starts and waits for are also a batch, and that job is the batch's
  * "parent" (parent.h). When the batch finishes, its results are reported to the parent. If the
  * parent stops waiting first, for example because it was cancelled, it "withdraws" the batch, which
  * cancels the children. If the parent is retried later, it "reopens" the batch and retries them.
+ *
+ * Start reading at jobq__flows_run, at the end. The `updater` holds the flows and tasks of the
+ * round. Functions return no errors, because the transaction (`txn`) keeps the first one.
  */
 #include "orchestration/flows/advance.h"
 
@@ -62,7 +66,10 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     return count;
 }
 
-/* ---- events of jobs -------------------------------------------------------------------------- */
+/* ---- results of members ---------------------------------------------------------------------- */
+
+/* A flow stores the return value of each member, for later members and for callbacks to read. If a
+ * member has none, a marker such as JOBQ__RESULT_OF_FAILED is stored in its place and says why. */
 
 static bool is_nil_result(jobq__txn *txn, jobq_slice stored)
 {
@@ -101,6 +108,12 @@ static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq
     jobq__member_result_put(txn, result_key(txn, event), result);
 }
 
+/* ---- events of jobs -------------------------------------------------------------------------- */
+
+/* In these events, `index` is the job's number within its flow, and its range tells the kind of
+ * job. The producer's members count from 0, members that were added while the flow ran from
+ * JOBQ__FIRST_ADDED_INDEX, and callbacks from JOBQ__FIRST_CALLBACK_INDEX. */
+
 /* Counts a member as done, stores its result, and adds a task to start the members that waited for
  * it. Nothing waits for the members of a batch, or for those that were added to a running flow. */
 static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
@@ -138,15 +151,18 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* An operator may retry a dead child job for which no parent waits any more. This sets a timer that
- * cancels the child again in that case. If the parent has already been told of the failure, the
- * timer is delayed, so that the parent can be retried too and reopen the flow. */
+/* Called when a dead member is retried. If it is a child job, its parent may no longer wait for it.
+ * This sets a timer that checks the parent, and cancels the child again if it is unwanted.
+ *
+ * Suppose that the child's failure was reported and made the parent fail too. An operator may retry
+ * first the child and then the parent, so the check is delayed to leave time for that. Otherwise, a
+ * stopped flow is checked at once. */
 static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
 {
     if (flow->summary.is_reported)
         jobq__parent_watch_after(txn, flow->id, JOBQ__MIN_WATCH_MS);
     else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
-        jobq__parent_watch_after(txn, flow->id, 0);
+        jobq__parent_watch_after(txn, flow->id, /* ms */ 0);
 }
 
 /* Reverses fail_member for a dead member that was retried. */
@@ -157,7 +173,7 @@ static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow
     schedule_parent_check(updater->txn, flow);
     if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
         flow->summary.has_failure = false;
-    flow->summary.finished_at_ms = 0;
+    flow->summary.finished_at_ms = 0; /* the flow is unfinished again */
     jobq__txn_delete(updater->txn, result_key(updater->txn, event));
 }
 
@@ -172,7 +188,8 @@ static bool is_skip(const jobq__loaded_flow *flow, const jobq__flow_event *event
            jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
 
-/* Whether the member was deleted by a request to erase data (api/admin/erase.c). */
+/* Whether the member was deleted by a request to erase data, such as one user's. Such a request
+ * stores a marker as the member's result before it deletes the job (api/admin/erase.c). */
 static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
 {
     return event->type == JOBQ_JOB_EVENT_CLEARED &&
@@ -180,9 +197,11 @@ static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
                              jobq__slice_text(JOBQ__RESULT_OF_ERASED));
 }
 
-/* Counts a dead (permanently failed) job, and stores a key for it. The key's value tells
- * remove_dead_job whether the job was also counted as cancelled. A child that its parent has
- * withdrawn is not counted as cancelled, because reopening the flow will retry it. */
+/* Counts a dead (permanently failed) job, and stores a key for it. The value "c" tells
+ * remove_dead_job that the job was also counted in `cancelled`.
+ *
+ * Reopening a flow retries its dead children except those in `cancelled`. A child that was
+ * cancelled by its parent's withdrawal must be retried, and so is not counted there. */
 static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     const int64_t reason = event->count;
@@ -214,6 +233,9 @@ static bool removes_dead_job(const jobq__flow_event *event)
     return event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED;
 }
 
+/* Updates the counters for what has happened to a member or callback: it is DONE or DEAD, it was
+ * deleted from its queue (CLEARED), or it was dead and has been RETRIED or deleted
+ * (DEAD_DELETED). */
 static void apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
@@ -259,11 +281,11 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     jobq_slice queues = event->data, queue;
 
     summary->created = members_so_far;
-    summary->started += newly_enqueued;
+    summary->started += newly_enqueued; /* a member counts as started once it is in a queue */
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
         jobq__flow_note_queue(updater->txn, summary, queue);
-    if (!summary->is_sealed && summary->last_chunk_at_ms == 0)
+    if (!summary->is_sealed && summary->last_chunk_at_ms == 0) /* the first of several chunks */
         jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
                          now_ms + JOBQ__ABANDON_AFTER_MS);
     summary->last_chunk_at_ms = now_ms;
@@ -350,11 +372,15 @@ static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     }
 }
 
+/* ---- finishing a flow ------------------------------------------------------------------------ */
+
 /* Derives the state from the counters, once all events of the round have been applied. If the flow
  * has finished, this also triggers its callbacks and the report to its parent. */
 static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
+    /* A flow has finished when no member is queued or running, and none is still to come: from the
+     * producer, as the dependent of a done member, or as a retry after a reopening. */
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->retrying <= 0;
     /* A flow that is not stopped skips only erased members, and those do not make it fail. */
@@ -383,6 +409,7 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_FINALLY);
 }
 
+/* Schedules the deletion of a finished flow that no job needs any more. */
 static void schedule_expiry(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
@@ -394,7 +421,7 @@ static void schedule_expiry(jobq__flow_updater *updater, jobq__loaded_flow *flow
     }
 }
 
-/* ---- the round ------------------------------------------------------------------------------- */
+/* ---- loading and storing flows --------------------------------------------------------------- */
 
 static void load_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
@@ -426,6 +453,8 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     jobq__flow_summary_put(txn, &flow->summary);
 }
 
+/* ---- collecting and dispatching events ------------------------------------------------------- */
+
 /* Applies or forwards an event. The journal is consumed in order, so keeping the event of an
  * unreadable flow for later would hold up all of the queue's background work. Such an event is
  * dropped, and the flow's counts are reported as damaged. */
@@ -446,8 +475,9 @@ static void prefetch_for_event(jobq__txn *txn, const pending_event *pending, boo
 {
     const jobq__flow_event *event = &pending->event;
 
-    /* A member's node lists the members that wait for it. The kind of the flow is not known yet, so
-     * only one node per flow is prefetched: a chain needs no more, and a batch has no nodes. */
+    /* A member's "node" is the record that lists the members that wait for it. The kind of the flow
+     * is not known yet, so only one node per flow is prefetched: a chain needs no more, and a batch
+     * has no nodes. */
     if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
     if (pending->flow && removes_dead_job(event))
@@ -463,7 +493,8 @@ static pending_event **append_event(jobq__flow_updater *updater, pending_event *
 {
     pending_event *pending = jobq__txn_alloc(updater->txn, sizeof(*pending));
     const jobq__loaded_flow *previous_first = updater->flows;
-    const bool is_for_home = event->type < JOBQ__FLOW_EVENT_PUSH; /* format.h lists those first */
+    /* The types before PUSH change the summary. The others act on the queue of a member. */
+    const bool is_for_home = event->type < JOBQ__FLOW_EVENT_PUSH;
     bool is_first_of_flow;
 
     if (!pending)
@@ -528,12 +559,15 @@ static pending_event *collect_events(jobq__flow_updater *updater, const jobq__ro
     return first;
 }
 
+/* ---- the round ------------------------------------------------------------------------------- */
+
 static bool is_flow_timer(const jobq__timer *timer)
 {
     return timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0;
 }
 
-/* A timer's `subject` is its payload. For flows, it begins with the type of the task. */
+/* Whether the timer continues to cancel the jobs of a stopped flow, which can take many rounds. A
+ * timer's `subject` is its payload. For flows, its first byte is the type of the task. */
 static bool is_cancellation_timer(const jobq__timer *timer)
 {
     return is_flow_timer(timer) && *(const char *)timer->subject.p == JOBQ__TASK_CANCEL_MEMBERS;

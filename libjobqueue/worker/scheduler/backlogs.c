@@ -9,6 +9,9 @@
  * - all active queues,
  * - the queues that had a backlog in their last sample,
  * - two more queues, round robin.
+ *
+ * There are thus two timers: next_selection_ms for choosing the queues, and sample_at_ms for
+ * measuring the next of the chosen ones.
  */
 #include "worker/scheduler/backlogs.h"
 
@@ -17,12 +20,13 @@
 
 enum { SELECT_INTERVAL_MS = 10000, ROUND_ROBIN_QUEUES = 2, SOON_MS = 1000 };
 
+/* Fills state->queues, and makes their sampling due at once. */
 static void select_queues(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;
     const size_t count = scheduler->worker->queue_count;
 
-    if (state->select_at_ms == 0)
+    if (state->next_selection_ms == 0)               /* the first selection */
         state->rotation = (uint16_t)jobq__rng_u64(); /* so that workers start at different queues */
 
     jobq__buf_reset(&state->queues);
@@ -36,24 +40,27 @@ static void select_queues(jobq__scheduler *scheduler)
     }
 
     state->rotation += ROUND_ROBIN_QUEUES;
-    state->select_at_ms = scheduler->now_ms + SELECT_INTERVAL_MS;
+    state->next_selection_ms = scheduler->now_ms + SELECT_INTERVAL_MS;
     state->sample_at_ms = scheduler->now_ms;
 }
 
-/* Whether to select the queues again. That waits while a sample of the current selection is due
- * (sample_at_ms has passed), so that no selected queue is skipped. */
+/* Whether to select the queues again. Sampling a selection can take many ticks, during which the
+ * next sample is always due. A new selection at that point could drop queues that have not had
+ * their turn, so it waits until the next sample lies in the future. */
 static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
 {
-    if (state->select_at_ms == 0)
+    if (state->next_selection_ms == 0) /* nothing has been selected yet */
         return true;
-    return now_ms >= state->select_at_ms && now_ms < state->sample_at_ms;
+    return now_ms >= state->next_selection_ms && now_ms < state->sample_at_ms;
 }
 
+/* Called in each iteration of the scheduler's loop. It takes no samples while the store is failing
+ * or the worker is stopping. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;
 
-    scheduler->input.deadlines.backlogs_at_ms = 0;
+    scheduler->input.deadlines.backlogs_at_ms = 0; /* no wake-up, unless one is set below */
     if (scheduler->input.outage.failures > 0 ||
         scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;

@@ -10,10 +10,10 @@
 
 /* Times are monotonic. */
 typedef struct jobq__backlogs {
-    jobq__buf queues;     /* the queues to sample, as an array of jobq_slice */
-    int64_t select_at_ms; /* when to choose `queues` again; 0 before the first time */
-    int64_t sample_at_ms; /* when the next of them is due for a sample */
-    size_t rotation;      /* round-robin offset, which selects among the inactive queues */
+    jobq__buf queues;          /* the queues to sample, as an array of jobq_slice */
+    int64_t next_selection_ms; /* when to choose `queues` again; 0 before the first time */
+    int64_t sample_at_ms;      /* when the next of them is due for a sample */
+    size_t rotation;           /* round-robin offset, which selects among the inactive queues */
 } jobq__backlogs;
 
 /* Call in each iteration of the scheduler's loop. A worker with child processes samples at most one

@@ -110,8 +110,8 @@ void jobq__control_update_input(jobq__scheduler *scheduler)
 {
     /* A paused worker does not run `failed` callbacks ("hooks") either. */
     if (scheduler->control->is_worker_paused)
-        scheduler->input.hooks.poll = scheduler->input.hooks.pending = false;
-    scheduler->input.control.changed_at_ms = next_read_ms(scheduler);
+        scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = false;
+    scheduler->input.control.read_at_ms = next_read_ms(scheduler);
     scheduler->input.control.poll_at_ms =
         scheduler->control->seen_ms ? scheduler->control->seen_ms + VERSION_POLL_MS : 0;
 }
@@ -229,7 +229,7 @@ static pause_change update_worker_pause(jobq__scheduler *scheduler, bool reports
         jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
                           paused ? "has begun" : "has ended");
     control->is_worker_paused = paused;
-    scheduler->input.hooks.poll = !paused;
+    scheduler->input.hooks.should_fetch = !paused;
     return change;
 }
 

@@ -113,8 +113,8 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
-    jobq__members_check(scheduler, fetch); /* finds the jobs of stopped chains and batches */
-    fetch->jobs++;                         /* a reference count: keeps the batch alive */
+    jobq__members_check_fetched(scheduler, fetch); /* finds jobs of stopped chains and batches */
+    fetch->jobs++;                                 /* a reference count: keeps the batch alive */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
@@ -291,7 +291,7 @@ static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exc
 {
     /* If the worker was woken but found no job, a hook job may have been the cause. The hook queues
      * are also polled after an empty fetch if they have never been polled. */
-    scheduler->input.hooks.poll |=
+    scheduler->input.hooks.should_fetch |=
         fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
     jobq__scheduler_record_fetch(scheduler, /* empty */ fetched == 0 || exchange->exhausted,
                                  exchange->ready_jobs_locked);

@@ -119,7 +119,7 @@ void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflig
     if (is_busy && scheduler->now_ms < poll_at_ms)
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, poll_at_ms);
     else
-        scheduler->input.hooks.poll = true;
+        scheduler->input.hooks.should_fetch = true;
 }
 
 /* ---- running hooks --------------------------------------------------------------------------- */
@@ -206,7 +206,7 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
  * a hook or its retry, so this one polls now and again after the longest retry delay. */
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
-    scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
+    scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = true;
     expect_retry(scheduler, SECOND_RETRY_MS);
 }
 
@@ -233,7 +233,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
         scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0;
 
     scheduler->hooks->polled_ms = scheduler->now_ms;
-    scheduler->input.hooks.poll = fetched >= exchange->want; /* there may be more */
+    scheduler->input.hooks.should_fetch = fetched >= exchange->want; /* there may be more */
     if (exchange->ready_jobs_locked) /* the fetch may have missed a hook because of a lock */
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
     else if (retry_is_due)
@@ -298,12 +298,12 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
 
     input->hooks.expected = expects_hook(scheduler);
     if (consume_timer(scheduler, &scheduler->hooks->poll_again_ms))
-        input->hooks.poll = true;
+        input->hooks.should_fetch = true;
     if (consume_timer(scheduler, &scheduler->hooks->retry_due_ms))
-        input->hooks.poll = true;
+        input->hooks.should_fetch = true;
     input->hooks.poll_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
                                                               : scheduler->hooks->retry_due_ms;
-    if (!input->hooks.poll && scheduler->jobs->hooks == 0 && input->hooks.poll_at_ms == 0)
+    if (!input->hooks.should_fetch && scheduler->jobs->hooks == 0 && input->hooks.poll_at_ms == 0)
         input->hooks.pending = false;
 }
 
@@ -382,7 +382,7 @@ static void expect_and_log_retry(jobq__scheduler *scheduler, const jobq__infligh
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)
-        scheduler->input.hooks.poll = true;
+        scheduler->input.hooks.should_fetch = true;
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
         expect_and_log_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)

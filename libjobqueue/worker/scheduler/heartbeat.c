@@ -187,7 +187,7 @@ static void record_failed_renewal(jobq__scheduler *scheduler, int rc)
 
     jobq__outage_record_failure(scheduler, rc);
     scheduler->outage->renewals_only = renewals_only;
-    scheduler->input.outage.renewable = false; /* the next renewal waits for the backoff */
+    scheduler->input.outage.renewals_succeed = false; /* the next renewal waits for the backoff */
 }
 
 /* A successful renewal does not prove that other calls work. If fetches time out, for example, the
@@ -197,7 +197,7 @@ static void record_successful_renewal(jobq__scheduler *scheduler, int64_t store_
 {
     if (have_other_calls_failed(scheduler)) {
         jobq__scheduler_set_clock(scheduler, store_ms);
-        scheduler->input.outage.renewable = true;
+        scheduler->input.outage.renewals_succeed = true;
     } else {
         jobq__outage_record_success(scheduler, store_ms);
     }

@@ -4,9 +4,17 @@
  * PREFETCHED (waiting here), ASSIGNED (sent to a child process), ENDED (the outcome is known) and
  * FREE (the outcome is stored, or "settled").
  *
- * In a worker with children, this code runs in the dispatcher, the process that fetches jobs. If
- * the dispatcher crashes, a new one takes over its jobs. Each job therefore has a part in shared
- * memory, its `delivery`.
+ * In a worker with children, this code runs in the dispatcher, the process that fetches jobs. A
+ * job's data is in up to four places:
+ *
+ * - `inflight` is its entry in the table, which is private to this process.
+ * - inflight->delivery is in shared memory, so that a new dispatcher can take over after a crash.
+ * - inflight->record is the job as it was fetched. The records of one fetch share a block of
+ *   memory, the "fetch batch" (inflight->fetch).
+ * - child->slot is the shared memory through which its child receives jobs and returns results.
+ *
+ * The sections follow a job from its fetch to the freeing of its entry. The last two have helpers
+ * for a single job and for fetch batches.
  */
 #include "worker/scheduler/job_table.h"
 
@@ -16,6 +24,8 @@
 #include "util/error.h"
 #include "util/rng.h"
 #include "worker/scheduler/peers.h"
+
+/* ---- the table ------------------------------------------------------------------------------- */
 
 int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n)
 {
@@ -64,29 +74,29 @@ jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token tok
     return NULL;
 }
 
-/* Returns the child to which the job is assigned, or NULL in a worker without children. Each child
- * has a slot of shared memory, child->slot, whose index is delivery->slot. */
+/* Returns the child to which the job is assigned, or NULL in a worker without children. */
 static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 }
 
-/* A child refers to a job by its delivery number. Returns the job's place in the lookup table for
- * these numbers. */
+/* A job gets a serial number when it is sent to a child, which reports the result under that
+ * number. Returns the job's place in the table that maps these numbers back to jobs. */
 static jobq__inflight **lookup_entry(jobq__child_state *child, const jobq__inflight *inflight)
 {
     return &child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY];
 }
 
-/* The jobs of one fetch share a block of memory, which is released with the last of them. */
+/* Drops one job's reference to its fetch batch, and releases the batch with the last one. */
 static void unref_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     if (--fetch->jobs == 0)
         jobq__jobs_release_batch(scheduler, fetch);
 }
 
-/* ---- phases ---------------------------------------------------------------------------------- */
+/* ---- adding and assigning jobs --------------------------------------------------------------- */
 
+/* Returns a cleared entry to fill in and pass to jobq__jobs_add, or NULL if the table is full. */
 jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight = scheduler->jobs->unused.first;
@@ -157,6 +167,7 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
         *lookup_entry(child, inflight) = NULL;
 }
 
+/* Makes an assigned job that has not started the first of the prefetched jobs again. */
 void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     remove_from_child(scheduler, inflight);
@@ -173,6 +184,8 @@ void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_unassign(scheduler, inflight);
 }
 
+/* ---- ending jobs ----------------------------------------------------------------------------- */
+
 /* Removes the job from the list and the counters of its current phase. */
 static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
@@ -183,8 +196,8 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
     else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
         jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
 
-    /* If the handler's last progress report still waits for the periodic write, it is now left to
-     * be stored with the outcome. */
+    /* The progress of running jobs is written periodically (progress_dirty). If the last report has
+     * missed that write, it is stored together with the outcome instead (progress_unsaved). */
     if (inflight->progress_dirty) {
         inflight->progress_dirty = false;
         inflight->progress_unsaved = true;
@@ -193,6 +206,7 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
                                             inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->input.hooks.unfinished--;
+    /* The job's result no longer occupies its child's slot (see move_result_out_of_child). */
     if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
 }
@@ -207,6 +221,7 @@ void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_o
     jobq__inflight_list_append(&scheduler->jobs->ended, inflight);
 }
 
+/* Ends all prefetched jobs as unstarted. Storing that outcome returns them to their queues. */
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler)
 {
     while (scheduler->jobs->prefetched.first)
@@ -221,7 +236,7 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     inflight->lost = true;
     if (inflight->delivery->is_hook_job)
-        scheduler->input.hooks.poll = true; /* the store may offer the hook job again */
+        scheduler->input.hooks.should_fetch = true; /* the store may offer the hook job again */
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__jobs_drop(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
@@ -231,6 +246,12 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
             jobq__slot_mark(child->slot, inflight->delivery->number, JOBQ__MARK_LOST);
     }
 }
+
+/* ---- outcomes that cannot be stored yet ------------------------------------------------------ */
+
+/* An ended job's error and result normally stay in its child's slot until they are stored. Until
+ * then, the child cannot reuse that memory or be replaced. If a database lock prevents the write,
+ * the job is "postponed". The lock may last long, so the data is moved out of the slot. */
 
 /* Lets the child reuse its overflow buffer, which holds one large result. Call this before freeing
  * the delivery: in the other order, a crash in between would leave the buffer occupied forever. */
@@ -271,9 +292,8 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
 }
 
-/* An ended job's error and result are at first in its child's shared memory, and the job is counted
- * in child->unsettled. While that count is above 0, the child cannot reuse the memory or be
- * replaced. This frees the child by copying both to the heap, unless memory runs out. */
+/* Copies the job's error and result to the heap, and takes the job out of child->unsettled, the
+ * number of ended jobs that still occupy the slot. If memory runs out, the job stays there. */
 static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
@@ -287,8 +307,7 @@ static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight 
     inflight->result_in_overflow = inflight->counted_in_child = false;
 }
 
-/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock. The
- * lock may last long, and must not hold up the job's child. */
+/* Marks an ended job as postponed. It may be marked repeatedly. */
 void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->postponed)
@@ -298,6 +317,8 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
         move_result_out_of_child(scheduler, inflight);
 }
 
+/* ---- freeing an entry ------------------------------------------------------------------------ */
+
 static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->fetch)
@@ -305,7 +326,7 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->result_in_overflow)
         release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result);
-    jobq__inflight_set_log(inflight, (jobq__job_log){0});
+    jobq__inflight_set_log(inflight, (jobq__job_log){0}); /* frees the log */
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
 }
@@ -314,6 +335,7 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     leave_phase(scheduler, inflight);
+    /* The table counts the jobs that have each of these two flags. */
     scheduler->jobs->postponed -= inflight->postponed;
     scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
     if (inflight->is_in_running_list)
@@ -359,6 +381,7 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
         return;
     if (jobq__inflight_lacks_handler(inflight))
         end.handler_exists_elsewhere = jobq__peers_have_handler(scheduler, delivery);
+    /* The random number is the jitter of a retry's backoff, which a done job does not need. */
     jobq__retry_decide(
         &delivery->policy, &delivery->counters, &end, jobq__scheduler_store_now(scheduler),
         inflight->outcome == JOBQ_OUTCOME_DONE ? 0 : jobq__rng_unit(), &inflight->disposition);
@@ -392,6 +415,7 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
 
 /* ---- fetch batches --------------------------------------------------------------------------- */
 
+/* Returns an empty batch, reusing a released one if possible, or NULL if memory runs out. */
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler)
 {
     jobq__fetch_batch *fetch = scheduler->jobs->free_batches;

@@ -90,7 +90,7 @@ static void request_new_jobs(jobq__scheduler *scheduler)
     jobq__scheduler_request_fetch(scheduler);
     /* Failure hooks have separate queues. If a hook was waiting for a retry, poll those too. */
     if (scheduler->hooks->retry_pending)
-        scheduler->input.hooks.poll = true;
+        scheduler->input.hooks.should_fetch = true;
 }
 
 static void schedule_after_run(jobq__scheduler *scheduler, const jobq_maintenance *result)

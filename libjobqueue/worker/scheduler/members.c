@@ -25,8 +25,9 @@ static bool is_flow_stopped(const jobq_record *record)
     return record->flow_check == JOBQ__FLOW_CHECK_STOPPED;
 }
 
-/* Sets `flow_check` in each fetched member to the state of its flow. */
-void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
+/* Reads the flows of the fetched members, and notes in each member's `flow_check` whether it may
+ * start. A fetch without members causes no store call. */
+void jobq__members_check_fetched(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     const jobq_record *record = fetch->batch.first;
 
@@ -35,6 +36,7 @@ void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     if (!record)
         return;
 
+    /* The store call may be slow, and this process must not be killed as hung meanwhile. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__members_check_flows(scheduler->store, &fetch->batch) < 0 &&
         jobq__scheduler_should_log(scheduler, "flow", record->queue))
@@ -43,25 +45,32 @@ void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
                            jobq_error_message(jobq_error_last()));
 }
 
-/* Ends a job that was cancelled before it started. It need not be a member. */
+/* Ends any job that was cancelled after this worker fetched it, but before it started.
+ *
+ * Normally such a job becomes dead, with the reason "cancelled". But if a whole batch is cancelled,
+ * its members that were never attempted are dropped and counted as skipped. This function must
+ * therefore find out whether the job's flow has stopped. */
 void jobq__members_end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    const jobq_record *record = inflight->record; /* NULL after a restart of the dispatcher */
-    const jobq__delivery *delivery = inflight->delivery;
+    /* The record is NULL if this process has taken the job over from one that crashed. */
+    const jobq_record *record = inflight->record;
+    const jobq__delivery *delivery = inflight->delivery; /* has its retry settings and counters */
     jobq__start_rejection rejection;
 
     /* The job may have been cancelled because its flow has stopped since the fetch. */
     if (record && may_be_member(record) && !is_flow_stopped(record))
-        jobq__members_check(scheduler, inflight->fetch);
+        jobq__members_check_fetched(scheduler, inflight->fetch);
 
     if (record && is_flow_stopped(record) &&
         !jobq__member_may_start(record->flow_check, &delivery->policy, &delivery->counters,
                                 &rejection)) {
-        /* The rejection says what to write to the store, so the retry policy is not asked. */
+        /* The flow has stopped. `rejection` says whether the job is skipped or dead, and `decided`
+         * keeps the retry policy from changing that. */
         inflight->decided = true;
         inflight->disposition = rejection.disposition;
         jobq__jobs_end(scheduler, inflight, rejection.outcome);
     } else {
+        /* The retry policy will see the cancel request and make the job dead. */
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
     }
 }

@@ -11,7 +11,7 @@
 
 /* Reads the flows of the fetched jobs from the store, and sets `flow_check` in each member. Call it
  * before jobq__accept_job, which acts on that field. */
-void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
+void jobq__members_check_fetched(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
 /* Ends a job that was cancelled before it started. If its whole flow has stopped and the job was
  * never attempted, it is recorded as skipped. */
 void jobq__members_end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight);

@@ -6,9 +6,12 @@
  *   is logged, counted and emitted as the event store.error, and delays further calls by a backoff.
  * - The application cannot start jobs, for example because its own database is down.
  *
- * policy.c decides when the worker retries or stops, from what this file writes to
- * scheduler->input. For example, it stops the worker after max_reserve_failures failures in a row.
- * scheduler->outage has the remaining state, which policy.c does not need.
+ * The state of an outage is kept in two places:
+ *
+ * - scheduler->input is what policy.c reads to decide when the worker retries or stops. Its
+ *   outage.failures counts the failed calls in a row: 0 means that the store is up, and 1 that an
+ *   outage has just begun. The worker stops when the count reaches limits.max_reserve_failures.
+ * - scheduler->outage has what policy.c does not need, such as the last error.
  */
 #include "worker/scheduler/outage.h"
 
@@ -20,7 +23,7 @@
 
 enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
 
-/* ---- outages of the store -------------------------------------------------------------------- */
+/* ---- stopping after fatal store errors ------------------------------------------------------- */
 
 /* Makes policy.c stop the worker, by lowering the limit of failures to their current number. */
 static void give_up(jobq__policy_input *input)
@@ -39,7 +42,8 @@ static void stop_on_fatal_error(jobq__scheduler *scheduler)
     jobq__outage *outage = scheduler->outage;
     const bool is_fatal = jobq_error_is_fatal(jobq_error_last());
 
-    /* The period starts with the outage, and again with each error that is not fatal. */
+    /* An error that is not fatal resets fatal_since_ms, so only an unbroken series of fatal errors
+     * can reach the lease period below. */
     if (!is_fatal || scheduler->input.outage.failures == 1)
         outage->fatal_since_ms = scheduler->now_ms;
 
@@ -50,6 +54,8 @@ static void stop_on_fatal_error(jobq__scheduler *scheduler)
         give_up(&scheduler->input);
     }
 }
+
+/* ---- log lines and events -------------------------------------------------------------------- */
 
 static void emit_store_error(jobq__scheduler *scheduler)
 {
@@ -63,7 +69,9 @@ static void emit_store_error(jobq__scheduler *scheduler)
                           JOBQ_ARRAY_LENGTH(data));
 }
 
-/* Logs each distinct error once a minute, and every outage that outlasts one retry. */
+/* Logs the error, but the same message only once a minute. There are two exceptions: an outage that
+ * outlasts one retry is logged at least once, and so is the error that stops a misconfigured
+ * worker. */
 static void log_failure(jobq__scheduler *scheduler)
 {
     const char *message = jobq_error_message(jobq_error_last());
@@ -93,6 +101,8 @@ static void report_recovery(jobq__scheduler *scheduler)
     scheduler->outage->logged = false;
 }
 
+/* ---- recording the results of store calls ---------------------------------------------------- */
+
 /* Returns the backoff, less the time that the failed call took (call_ms). The backoff is capped at
  * a third of the lease, so that a worker with a short lease can renew it after an outage before
  * other workers take over its jobs (core/rescue.h). */
@@ -107,17 +117,19 @@ static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 
 /* To "rescue" is to requeue the jobs of a worker whose lease has expired (core/rescue.h). In an
  * outage, healthy workers cannot renew their leases either, so this worker rescues nothing for a
- * lease period. If it was waiting to rescue jobs, it no longer polls or delays its exit. */
+ * lease period. */
 static void suspend_rescues(jobq__scheduler *scheduler)
 {
     jobq__rescue_record_failure(&scheduler->worker->queue->rescue, scheduler->input.lease_ms);
+    /* If the worker was waiting to rescue jobs, it no longer polls or delays its exit for them. */
     scheduler->input.outage.rescue_deferred = false;
     scheduler->input.limits.rescue_delays_exit = false;
 }
 
+/* Starts or continues an outage after a store call has failed with `rc`, and returns `rc`. */
 int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
 {
-    const int64_t call_started_ms = scheduler->now_ms;
+    const int64_t call_started_ms = scheduler->now_ms; /* last updated before the call */
     jobq__policy_input *input = &scheduler->input;
 
     scheduler->now_ms = jobq__clock_mono_ms();
@@ -127,7 +139,8 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     if (input->outage.failures == 1)
         scheduler->outage->since_ms = scheduler->now_ms;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
-    /* heartbeat.c sets this flag afterwards if nothing but lease renewals has failed. */
+    /* If nothing but lease renewals has failed, a successful renewal ends the outage. Assume that
+     * this was another kind of call; heartbeat.c corrects the flag after a renewal. */
     scheduler->outage->renewals_only = false;
 
     suspend_rescues(scheduler);
@@ -141,14 +154,14 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     return rc;
 }
 
-/* Notes that the store has answered, with `store_ms` as its time.
+/* Notes that the store has answered, with `store_ms` as its time. This does not end an outage.
  *
- * This worker may requeue the jobs of an expired worker only after a period of uninterrupted
- * contact with the store (core/rescue.h). max_gap_ms is the longest time between two successful
- * calls that still counts as uninterrupted. It is half a lease, because this worker renews its
- * lease every third of a lease. It is capped at MAX_CONTACT_GAP_MS, because a worker with a very
- * long lease could otherwise miss an outage in which the shorter leases of healthy workers
- * expired. */
+ * Another worker's lease may have expired only because the store was down. Before this worker
+ * rescues its jobs, it must therefore have seen the store up for some time without a gap
+ * (core/rescue.h). A gap is more than max_gap_ms between two successful calls:
+ * - Half a lease is enough for a healthy worker, which renews after each third of its lease.
+ * - The upper bound is for very long leases. With a lease of an hour, this worker could otherwise
+ *   overlook an outage of a minute, in which the shorter leases of other workers expired. */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
 {
     int64_t max_gap_ms = scheduler->input.lease_ms / 2;
@@ -161,15 +174,16 @@ void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
     jobq__rescue_record_contact(&scheduler->worker->queue->rescue, max_gap_ms);
 }
 
+/* Notes a successful store call, and ends the outage if there is one. */
 void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
 {
     jobq__outage_record_contact(scheduler, store_ms);
     report_recovery(scheduler);
     scheduler->input.outage.failures = 0;
-    scheduler->input.outage.renewable = false; /* exempted lease renewals from the backoff */
+    scheduler->input.outage.renewals_succeed = false; /* set only during an outage */
     scheduler->outage->ever_connected = true;
     /* Revert what stop_on_fatal_error may have changed. */
-    scheduler->outage->exit_code = 1;
+    scheduler->outage->exit_code = 1; /* used only if the worker gives up in a later outage */
     scheduler->input.limits.max_reserve_failures = scheduler->settings->max_reserve_failures;
 }
 

@@ -48,7 +48,7 @@ static bool is_backing_off(const jobq__policy_input *input)
 /* The lease is renewed even during a backoff if renewals succeed while other calls fail. */
 static bool may_renew(const jobq__policy_input *input)
 {
-    return !is_backing_off(input) || input->outage.renewable;
+    return !is_backing_off(input) || input->outage.renewals_succeed;
 }
 
 /* An at_ms of 0 means not scheduled. */
@@ -72,7 +72,7 @@ static bool may_find_work(const jobq__policy_input *input)
 {
     if (input->fetch.vetoed) /* the application's `looping` listeners refuse new jobs */
         return false;
-    if (input->hooks.poll) /* the store may have hooks */
+    if (input->hooks.should_fetch) /* the store may have hooks */
         return true;
     if (input->control.all_paused) /* all of the worker's queues */
         return false;
@@ -83,7 +83,7 @@ static bool may_find_work(const jobq__policy_input *input)
  * can make jobs available, for example by resuming a queue or ending a job's delay. */
 static bool may_get_work_soon(const jobq__policy_input *input)
 {
-    return input->control.changed_at_ms != 0 || input->fetch.round_pending ||
+    return input->control.read_at_ms != 0 || input->fetch.round_pending ||
            is_due(input, input->deadlines.maintain_at_ms);
 }
 
@@ -107,7 +107,7 @@ static bool waits_for_hooks(const jobq__policy_input *input)
 
 static bool over_max_jobs(const jobq__policy_input *input)
 {
-    return input->limits.max_jobs > 0 && input->jobs.run >= input->limits.max_jobs &&
+    return input->limits.max_jobs > 0 && input->jobs.total_run >= input->limits.max_jobs &&
            !waits_for_hooks(input);
 }
 
@@ -132,7 +132,7 @@ static bool ran_out_of_jobs(const jobq__policy_input *input)
     if (input->hooks.events_pending || has_hook_to_run)
         return false;
     /* A single-job run does not wait for a job. */
-    if (input->limits.once && input->jobs.run == 0 && has_nothing_to_do(input))
+    if (input->limits.once && input->jobs.total_run == 0 && has_nothing_to_do(input))
         return true;
     if (input->limits.stop_when_empty_for_ms == 0) /* no idle period is required */
         return input->limits.stop_when_empty && has_nothing_to_do(input) &&
@@ -187,7 +187,7 @@ static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
 
     if (over_max_jobs(input)) {
         out->stop_reason = JOBQ__STOP_MAX_JOBS;
-        out->stop_number = input->jobs.run;
+        out->stop_number = input->jobs.total_run;
     } else if (over_max_time(input)) {
         out->stop_reason = JOBQ__STOP_MAX_TIME;
         out->stop_number = (input->now_ms - input->limits.started_ms) / 1000;
@@ -195,7 +195,7 @@ static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
         out->stop_reason = input->limits.recycle_reason;
     } else if (ran_out_of_jobs(input)) {
         out->stop_reason = JOBQ__STOP_EMPTY;
-    } else if (input->limits.once && input->jobs.run >= 1 && !waits_for_hooks(input)) {
+    } else if (input->limits.once && input->jobs.total_run >= 1 && !waits_for_hooks(input)) {
         out->stop_reason = JOBQ__STOP_ONCE;
     } else if (over_max_failures(input)) {
         out->stop_reason = JOBQ__STOP_STORE_FAILURES;
@@ -222,8 +222,8 @@ static int64_t job_limit(const jobq__policy_input *input)
 static int64_t remaining_jobs(const jobq__policy_input *input)
 {
     int64_t max = job_limit(input);
-    int64_t used =
-        input->jobs.run + input->jobs.assigned + input->jobs.prefetched - input->hooks.unfinished;
+    int64_t used = input->jobs.total_run + input->jobs.assigned + input->jobs.prefetched -
+                   input->hooks.unfinished;
 
     return max > used ? max - used : 0;
 }
@@ -259,7 +259,7 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 {
     int64_t want = unmet_demand(input);
 
-    if (!input->hooks.poll || is_stopping(input) || input->control.paused)
+    if (!input->hooks.should_fetch || is_stopping(input) || input->control.paused)
         return 0;
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
 }
@@ -348,7 +348,7 @@ static bool should_read_control(const jobq__policy_input *input, bool calls_stor
 {
     if (is_backing_off(input) || !needs_control(input))
         return false;
-    if (is_due(input, input->control.changed_at_ms)) /* a new request is known to exist */
+    if (is_due(input, input->control.read_at_ms)) /* a new request is known to exist */
         return true;
     return is_due(input, input->control.poll_at_ms) && !calls_store && must_poll_control(input);
 }
@@ -385,7 +385,7 @@ static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
 
     if (!is_stopping(input) || input->jobs.assigned > 0)
         return;
-    if (cannot_settle(input) && input->jobs.results > 0)
+    if (cannot_settle(input) && input->jobs.unsaved_results > 0)
         out->give_up = may_abandon_results(input) && idle_ms >= input->lease_ms;
     else if (cannot_settle(input))
         out->finished =
@@ -428,7 +428,7 @@ static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, input->deadlines.round_at_ms);
     }
     if (needs_control(input))
-        wake_by(wait, input, input->control.changed_at_ms);
+        wake_by(wait, input, input->control.read_at_ms);
     if (must_poll_status(input))
         wake_by(wait, input, input->deadlines.status_at_ms);
     if (must_poll_control(input))
@@ -443,12 +443,12 @@ static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 /* Limits the wait to the time when a stopping worker gives up on the store. */
 static void wake_for_exit(const jobq__policy_input *input, int64_t *wait)
 {
-    if (input->jobs.results > 0 && !may_abandon_results(input))
+    if (input->jobs.unsaved_results > 0 && !may_abandon_results(input))
         return;
     if (is_stopping(input) && cannot_settle(input) && input->control.idle_since_ms > 0)
         wake_by(wait, input,
                 input->control.idle_since_ms +
-                    (input->jobs.results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
+                    (input->jobs.unsaved_results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */

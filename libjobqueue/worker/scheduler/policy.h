@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduling policy: a pure function that selects the next actions of the process that fetches
- * jobs, from a snapshot of its state.
+ * Decides what a worker's scheduler does next. The scheduler is the loop that reserves jobs in the
+ * store (the database), assigns them to child processes, and "settles" them: stores their outcomes.
+ * It holds its jobs under one lease, which it must keep renewing.
  *
- * Terms:
- * - An exchange is one store call that settles (acknowledges) ended jobs and reserves new ones.
- * - A control change is a pause, restart or cancel request.
- * - A failure hook is an internal job that runs the `failed` callback of a dead job.
- * - A round is one run of the coordinator, which fires schedules, advances batches and applies rate
- *   and concurrency limits.
+ * In each iteration, the scheduler updates a jobq__policy_input, calls jobq__policy_decide_actions,
+ * and executes the resulting jobq__actions. For example, if the children have room for three more
+ * jobs and the queues may have some, the actions are `exchange` with a `want` of 3. The decision is
+ * a pure function, so it can be tested without a store or a clock.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_POLICY_H
 #define JOBQ_WORKER_SCHEDULER_POLICY_H
@@ -22,29 +21,35 @@ enum { JOBQ__DUE_NOW = 1 };
 
 /* Times are monotonic milliseconds, and 0 means none. */
 typedef struct {
-    int64_t now_ms, lease_ms;
+    int64_t now_ms, lease_ms; /* the current time, and the length of the lease */
 
     /* When the worker stops by itself. */
     struct {
+        /* The worker's options of these names. 0 turns a limit off. */
         bool once, stop_when_empty;
         int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures;
-        int64_t started_ms;
-        uint32_t recycle_reason;       /* if set, stop with this JOBQ__STOP_* once idle */
-        int64_t cannot_start_since_ms; /* since when the application has been failing */
-        int64_t empty_since_ms;        /* start of the idle period */
-        int64_t confirm_empty_at_ms;   /* when to recheck empty queues before exiting */
-        bool rescue_delays_exit;       /* stay to requeue a dead worker's jobs (core/rescue.h) */
+
+        int64_t started_ms; /* when the worker started */
+        /* If a child has reached a limit at which the whole worker is to be replaced: the
+         * JOBQ__STOP_* with which to stop once the children have no jobs. Otherwise 0. */
+        uint32_t recycle_reason;
+        int64_t cannot_start_since_ms; /* since when the application has failed to start jobs */
+        int64_t empty_since_ms;        /* since when the worker has found nothing to do */
+        /* The queues may look empty only because another worker has prefetched jobs that it will
+         * give back. stop_when_empty then waits for one more fetch, at this time. */
+        int64_t confirm_empty_at_ms;
+        bool rescue_delays_exit; /* stay to requeue a dead worker's jobs (core/rescue.h) */
     } limits;
 
     /* This worker's jobs, counted by scheduler.c before each decision. */
     struct {
-        int64_t prefetched;     /* reserved, but not sent to a child */
-        int64_t pending_starts; /* waiting for a store write (write_ahead.h) */
-        int64_t assigned;       /* includes unstarted jobs in children */
-        int64_t run;            /* jobs whose handler has run, for max_jobs */
-        int64_t unsettled;      /* ended, but not confirmed by the store */
-        int64_t postponed;      /* those of `unsettled` that met a lock (settlement.h) */
-        int64_t results;        /* `unsettled` without the unstarted jobs */
+        int64_t prefetched;      /* reserved, but not sent to a child */
+        int64_t pending_starts;  /* may not run until their start is stored (write_ahead.h) */
+        int64_t assigned;        /* sent to a child, whether started or not */
+        int64_t total_run;       /* all whose handler has run so far, for max_jobs */
+        int64_t unsettled;       /* ended, but the outcome is not stored yet */
+        int64_t postponed;       /* those of `unsettled` whose write met a database lock */
+        int64_t unsaved_results; /* those of `unsettled` whose outcome an exit would lose */
     } jobs;
 
     /* Whether to fetch: what the children can accept, and what is known about the queues. */
@@ -52,9 +57,9 @@ typedef struct {
         int64_t demand;         /* jobs that the children could accept now */
         int64_t idle_children;  /* children with room for a job */
         int64_t rest_until_ms;  /* end of the pause between jobs (the option `rest`) */
-        bool vetoed;            /* listeners have vetoed new jobs in every child */
-        bool no_room;           /* postponed jobs have filled the job table */
-        bool round_pending;     /* a coordinator round that is due may yet make jobs ready */
+        bool vetoed;            /* `looping` event listeners refuse new jobs in every child */
+        bool no_room;           /* postponed jobs have filled the worker's table of jobs */
+        bool round_pending;     /* a due round (see round_at_ms) may yet make jobs ready */
         bool store_empty;       /* the last fetch exhausted the queues */
         bool ready_jobs_locked; /* the last fetch skipped locked jobs */
         bool may_have_jobs;     /* jobs may have become ready since the last fetch */
@@ -63,66 +68,80 @@ typedef struct {
     /* Failed store calls (outage.h) and their consequences. */
     struct {
         int64_t failures, retry_at_ms; /* consecutive failed calls; end of the backoff */
-        bool in_doubt;        /* the store may have reservations that this worker does not know */
-        bool renewable;       /* renewals succeed despite the outage */
-        bool rescue_deferred; /* another worker's expired lease may be renewed (core/rescue.h) */
+        bool in_doubt;                 /* a call whose reply was lost may have reserved jobs */
+        bool renewals_succeed; /* only other calls fail, so lease renewals skip the backoff */
+        /* Another worker's lease has expired, perhaps because of an outage. It gets time to renew
+         * the lease before this worker requeues its jobs (core/rescue.h). */
+        bool rescue_deferred;
     } outage;
 
-    /* Failure hooks (failure_hooks.h) and events. They do not count towards job limits. */
+    /* A "hook" is an internal job, in a separate queue, that runs the `failed` callback of a dead
+     * job (failure_hooks.h). Hooks do not count towards `once` and max_jobs. A worker that reaches
+     * such a limit first runs the hooks of its jobs, and sends their events to the listeners. */
     struct {
-        bool poll;           /* the hook queues may contain jobs */
-        bool pending;        /* this worker inserted a hook that may not have run yet */
-        bool expected;       /* an unsettled job will insert a hook */
+        bool should_fetch;   /* the hook queues may contain jobs */
+        bool pending;        /* this worker has pushed a hook that may not have run yet */
+        bool expected;       /* settling one of the ended jobs will push a hook */
         bool is_fetching;    /* the current or last fetch is from the hook queues */
         bool events_pending; /* listeners have yet to be sent an event */
         int64_t unfinished;  /* hooks included in jobs.assigned and jobs.prefetched */
-        int64_t poll_at_ms;  /* when to poll for a retried hook */
+        int64_t poll_at_ms;  /* when to set should_fetch again, as for the retry of a hook */
     } hooks;
 
-    /* Stop, pause and restart requests (control.h). */
+    /* Requests to stop, pause or restart the worker, or to cancel a job (control.h). */
     struct {
-        uint32_t stop;         /* JOBQ__SHUTDOWN_* */
+        uint32_t stop;         /* the stage of the shutdown: JOBQ__SHUTDOWN_* */
         bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
-        int64_t idle_since_ms; /* when the children became empty during shutdown */
-        bool paused;           /* the worker itself */
+        int64_t idle_since_ms; /* since when a stopping worker's children have had no jobs */
+        bool paused;           /* the worker itself is paused */
         bool paused_by_id;     /* the pause names this worker, so a new one would not be paused */
-        bool all_paused;       /* every queue */
-        bool restart;
-        int64_t changed_at_ms; /* when to read a known control change */
-        int64_t poll_at_ms;    /* when to poll for changes */
+        bool all_paused;       /* all of its queues are paused */
+        bool restart;          /* a restart was requested */
+        int64_t read_at_ms;    /* if the store is known to have new requests: when to read them */
+        int64_t poll_at_ms;    /* when to ask the store whether it has any */
         int64_t pause_end_ms;  /* when the next pause expires */
     } control;
 
     /* When periodic work is due. */
     struct {
+        /* When to renew the lease, run maintenance, store the progress of running jobs, flush the
+         * metrics, and measure the lengths of the queues. */
         int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms, backlogs_at_ms;
-        int64_t resend_at_ms;   /* the postponed settlements */
-        int64_t round_at_ms;    /* the coordinator's next round (coordination.h) */
+        int64_t resend_at_ms; /* when to try again to settle jobs.postponed */
+        /* When to run the next "round" of background work, which fires schedules, advances batches
+         * and applies rate and concurrency limits (coordination.h). */
+        int64_t round_at_ms;
         int64_t status_at_ms;   /* when to ask the store whether a round is due */
-        int64_t children_at_ms; /* an additional time to check the children */
+        int64_t children_at_ms; /* when to wake up to assign jobs or to autoscale */
     } deadlines;
 } jobq__policy_input;
 
 /* The actions to execute now. Several may be set. */
 typedef struct {
-    bool renew;    /* renew the worker's lease */
-    bool control;  /* read the control changes */
-    bool maintain; /* make due jobs ready, and requeue those of dead workers */
-    bool exchange; /* settle ended jobs, and reserve up to `want` */
-    bool flush_metrics;
-    bool coordinate; /* run the rounds that are due */
-    int64_t want;
-    bool hooks;           /* reserve from the hook queues instead */
-    bool requeue;         /* return all unstarted jobs to the store */
-    uint32_t stop_reason; /* JOBQ__STOP_*; 0 = continue */
-    int64_t stop_number;  /* the count or duration that the stop message shows */
+    /* Store calls: */
+    bool renew;         /* renew the worker's lease */
+    bool control;       /* read the pause, restart and cancel requests */
+    bool maintain;      /* make due jobs ready, and requeue those of dead workers */
+    bool exchange;      /* settle ended jobs and reserve new ones, in one call */
+    bool flush_metrics; /* write the buffered metrics */
+    bool coordinate;    /* run the rounds that are due */
+    int64_t want;       /* the most jobs that the exchange may reserve */
+    bool hooks;         /* the exchange reserves hooks instead of ordinary jobs */
+    bool requeue;       /* return all unstarted jobs to the store */
+
+    /* Stopping: */
+    uint32_t stop_reason; /* begin to shut down with this JOBQ__STOP_*; 0 = continue */
+    int64_t stop_number;  /* the count or the seconds that the stop message shows */
     bool give_up;         /* an outage or lock outlasted the lease: discard the results */
-    bool finished;        /* exit the loop */
-    int exit_code;        /* with finished or stop_reason */
-    bool wait_store;      /* wait on the store as well as the wakeup pipe */
-    int64_t wait_ms;      /* maximum wait; 0 = do not wait */
+    bool finished;        /* the shutdown is complete: exit the loop */
+    int exit_code;        /* 1 if the worker stops or gives up because of a failure */
+
+    /* Sleeping until the next iteration: */
+    bool wait_store; /* also wake up when the store reports a job */
+    int64_t wait_ms; /* maximum wait; 0 = do not wait */
 } jobq__actions;
 
+/* Overwrites *out with the actions for this state. */
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
 /* Whether the last fetch exhausted the queues and no fetch has been requested since. */
 bool jobq__policy_queues_are_empty(const jobq__policy_input *input);

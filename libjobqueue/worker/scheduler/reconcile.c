@@ -54,7 +54,7 @@ static int requeue_unknown_jobs(jobq__scheduler *scheduler, const jobq_batch *re
 
     /* The jobs are ready again. Jobs that run `failed` callbacks are polled for separately. */
     jobq__scheduler_request_fetch(scheduler);
-    scheduler->input.hooks.poll = true;
+    scheduler->input.hooks.should_fetch = true;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
     return (int)exchange.settle_count;
 }

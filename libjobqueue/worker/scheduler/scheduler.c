@@ -279,11 +279,11 @@ static void count_unsettled_jobs(jobq__scheduler *scheduler)
 
     input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
     input->jobs.postponed = (int64_t)scheduler->jobs->postponed; /* by a database lock */
-    /* `results` is the number of outcomes that would be lost if the worker gave up. Counting them
+    /* `unsaved_results` are the outcomes that would be lost if the worker gave up. Counting them
      * takes a loop, so it is done only while outcomes cannot be stored. */
-    input->jobs.results = input->outage.failures > 0 || input->jobs.postponed > 0
-                              ? count_results(scheduler)
-                              : input->jobs.unsettled;
+    input->jobs.unsaved_results = input->outage.failures > 0 || input->jobs.postponed > 0
+                                      ? count_results(scheduler)
+                                      : input->jobs.unsettled;
     input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
 }
 
@@ -310,7 +310,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__hooks_update_input(scheduler);
     read_control_block(scheduler);
 
-    input->jobs.run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
+    input->jobs.total_run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
@@ -403,7 +403,7 @@ static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
     const bool was_registered = scheduler->registered;
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
-        scheduler->input.hooks.poll |= was_registered;
+        scheduler->input.hooks.should_fetch |= was_registered;
     /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
     if (scheduler->active->is_watching)
         jobq__scheduler_request_fetch(scheduler);

@@ -58,20 +58,21 @@ CHANGE(resting, input->fetch.store_empty = false; input->fetch.rest_until_ms = N
 CHANGE(once_fresh, input->limits.once = true; input->fetch.store_empty = false)
 CHANGE(once_running, input->limits.once = true; input->fetch.store_empty = false;
        input->jobs.assigned = 1; input->fetch.idle_children = 1; input->fetch.demand = 1)
-CHANGE(once_ran, input->limits.once = true; input->jobs.run = 1)
+CHANGE(once_ran, input->limits.once = true; input->jobs.total_run = 1)
 CHANGE(once_none, input->limits.once = true)
-CHANGE(max_near, input->limits.max_jobs = 10; input->jobs.run = 7; input->jobs.assigned = 2;
+CHANGE(max_near, input->limits.max_jobs = 10; input->jobs.total_run = 7; input->jobs.assigned = 2;
        input->fetch.store_empty = false; input->fetch.demand = 100)
-CHANGE(max_prefetched, input->limits.max_jobs = 10; input->jobs.run = 7; input->jobs.assigned = 2;
-       input->jobs.prefetched = 1; input->fetch.store_empty = false; input->fetch.demand = 100)
-CHANGE(max_reached, input->limits.max_jobs = 10; input->jobs.run = 10)
+CHANGE(max_prefetched, input->limits.max_jobs = 10; input->jobs.total_run = 7;
+       input->jobs.assigned = 2; input->jobs.prefetched = 1; input->fetch.store_empty = false;
+       input->fetch.demand = 100)
+CHANGE(max_reached, input->limits.max_jobs = 10; input->jobs.total_run = 10)
 CHANGE(time_up, input->limits.max_time_ms = 9000)
 CHANGE(time_near, input->limits.max_time_ms = 9040)
 CHANGE(time_up_in_outage, input->limits.max_time_ms = 9000; input->outage.failures = 2;
        input->outage.retry_at_ms = NOW + 3000)
 CHANGE(cannot_start, input->lease_ms = 3000; input->limits.cannot_start_since_ms = NOW - 3000)
 CHANGE(both_limits, input->limits.max_time_ms = 9000; input->limits.max_jobs = 3;
-       input->jobs.run = 3)
+       input->jobs.total_run = 3)
 CHANGE(empty, input->limits.stop_when_empty = true)
 CHANGE(empty_but_running, input->limits.stop_when_empty = true; input->jobs.assigned = 1;
        input->fetch.demand = input->fetch.idle_children = 1)
@@ -112,12 +113,12 @@ CHANGE(all_paused, input->control.all_paused = true; input->fetch.store_empty = 
 CHANGE(all_paused_poll_due, input->control.all_paused = true; input->control.poll_at_ms = NOW)
 CHANGE(all_paused_empty, input->control.all_paused = true; input->fetch.store_empty = false;
        input->limits.stop_when_empty = true)
-CHANGE(control_changed_and_empty, input->control.changed_at_ms = 1;
+CHANGE(control_changed_and_empty, input->control.read_at_ms = 1;
        input->limits.stop_when_empty = true)
 CHANGE(pause_ends, input->control.all_paused = true; input->control.pause_end_ms = NOW + 30)
-CHANGE(control_changed, input->control.changed_at_ms = 1)
-CHANGE(control_changed_again, input->control.changed_at_ms = NOW + 60)
-CHANGE(control_changed_in_outage, input->control.changed_at_ms = 1; input->outage.failures = 1;
+CHANGE(control_changed, input->control.read_at_ms = 1)
+CHANGE(control_changed_again, input->control.read_at_ms = NOW + 60)
+CHANGE(control_changed_in_outage, input->control.read_at_ms = 1; input->outage.failures = 1;
        input->outage.retry_at_ms = NOW + 700)
 CHANGE(busy_poll_due, input->jobs.assigned = 2;
        input->fetch.demand = input->fetch.idle_children = 0; input->control.poll_at_ms = NOW - 1)
@@ -129,22 +130,22 @@ CHANGE(idle_poll_due, input->control.poll_at_ms = NOW - 1)
 CHANGE(draining_poll_due, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 1;
        input->control.poll_at_ms = NOW - 1)
 CHANGE(drained, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.unsettled = 1;
-       input->control.poll_at_ms = NOW - 1; input->control.changed_at_ms = 1)
-CHANGE(restart, input->control.restart = true; input->limits.max_jobs = 1; input->jobs.run = 1;
-       input->jobs.assigned = 1)
+       input->control.poll_at_ms = NOW - 1; input->control.read_at_ms = 1)
+CHANGE(restart, input->control.restart = true; input->limits.max_jobs = 1;
+       input->jobs.total_run = 1; input->jobs.assigned = 1)
 
 CHANGE(outage, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
        input->fetch.store_empty = false)
 CHANGE(outage_results, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
-       input->jobs.unsettled = input->jobs.results = 2)
+       input->jobs.unsettled = input->jobs.unsaved_results = 2)
 CHANGE(outage_retry, input->outage.failures = 1; input->outage.retry_at_ms = NOW;
        input->fetch.store_empty = false)
 CHANGE(outage_lease, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
        input->deadlines.renew_at_ms = NOW - 1)
 CHANGE(outage_renewable, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
-       input->deadlines.renew_at_ms = NOW - 1; input->outage.renewable = true)
+       input->deadlines.renew_at_ms = NOW - 1; input->outage.renewals_succeed = true)
 CHANGE(outage_renewable_soon, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
-       input->deadlines.renew_at_ms = NOW + 300; input->outage.renewable = true)
+       input->deadlines.renew_at_ms = NOW + 300; input->outage.renewals_succeed = true)
 CHANGE(outage_over, input->outage.failures = 1; input->outage.retry_at_ms = NOW - 700;
        input->jobs.assigned = 2; input->fetch.demand = input->fetch.idle_children = 0;
        input->fetch.may_have_jobs = true)
@@ -162,37 +163,39 @@ CHANGE(stopped_long_wait, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->out
 CHANGE(stopped_idle, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 1;
        input->outage.retry_at_ms = NOW + 700; input->control.idle_since_ms = NOW)
 CHANGE(stopped_results, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 5;
-       input->outage.retry_at_ms = NOW + 700; input->jobs.unsettled = input->jobs.results = 2;
-       input->control.idle_since_ms = 1)
+       input->outage.retry_at_ms = NOW + 700;
+       input->jobs.unsettled = input->jobs.unsaved_results = 2; input->control.idle_since_ms = 1)
 CHANGE(stopped_lost, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 9;
-       input->outage.retry_at_ms = NOW + 700; input->jobs.unsettled = input->jobs.results = 2;
-       input->control.idle_since_ms = 1000; input->lease_ms = 9000)
+       input->outage.retry_at_ms = NOW + 700;
+       input->jobs.unsettled = input->jobs.unsaved_results = 2; input->control.idle_since_ms = 1000;
+       input->lease_ms = 9000)
 CHANGE(limit_in_outage, stopped_lost(input); input->limits.max_reserve_failures = 0)
 CHANGE(signal_in_outage, limit_in_outage(input); input->control.stop_requested = true)
 
-CHANGE(hooks_poll_due, input->hooks.poll = true)
-CHANGE(hooks_alternate, input->hooks.poll = input->hooks.is_fetching = true;
+CHANGE(hooks_poll_due, input->hooks.should_fetch = true)
+CHANGE(hooks_alternate, input->hooks.should_fetch = input->hooks.is_fetching = true;
        input->fetch.store_empty = false)
-CHANGE(hooks_first, input->hooks.poll = true; input->fetch.store_empty = false)
-CHANGE(hooks_no_demand, input->hooks.poll = true;
+CHANGE(hooks_first, input->hooks.should_fetch = true; input->fetch.store_empty = false)
+CHANGE(hooks_no_demand, input->hooks.should_fetch = true;
        input->fetch.demand = input->fetch.idle_children = 0; input->jobs.assigned = 2)
-CHANGE(hooks_stopped, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->hooks.poll = true)
-CHANGE(hooks_paused, input->control.paused = input->hooks.poll = true)
-CHANGE(hooks_all_paused, input->control.all_paused = input->hooks.poll = true)
-CHANGE(hooks_pending_once, input->limits.once = input->hooks.pending = input->hooks.poll = true;
-       input->jobs.run = 1)
-CHANGE(hooks_pending_running, input->limits.max_jobs = input->jobs.run = 3;
+CHANGE(hooks_stopped, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->hooks.should_fetch = true)
+CHANGE(hooks_paused, input->control.paused = input->hooks.should_fetch = true)
+CHANGE(hooks_all_paused, input->control.all_paused = input->hooks.should_fetch = true)
+CHANGE(hooks_pending_once,
+       input->limits.once = input->hooks.pending = input->hooks.should_fetch = true;
+       input->jobs.total_run = 1)
+CHANGE(hooks_pending_running, input->limits.max_jobs = input->jobs.total_run = 3;
        input->hooks.pending = true; input->jobs.assigned = input->hooks.unfinished = 1;
        input->fetch.idle_children = input->fetch.demand = 1)
-CHANGE(hooks_expected, input->limits.max_jobs = input->jobs.run = 3; input->hooks.expected = true;
-       input->jobs.unsettled = 1)
+CHANGE(hooks_expected, input->limits.max_jobs = input->jobs.total_run = 3;
+       input->hooks.expected = true; input->jobs.unsettled = 1)
 CHANGE(hooks_pending_empty, input->limits.stop_when_empty = input->hooks.pending = true;
        input->hooks.poll_at_ms = NOW + 70)
-CHANGE(hooks_with_last_job, input->limits.max_jobs = 3; input->jobs.run = 2;
+CHANGE(hooks_with_last_job, input->limits.max_jobs = 3; input->jobs.total_run = 2;
        input->jobs.assigned = input->hooks.unfinished = 1;
        input->fetch.idle_children = input->fetch.demand = 1; input->fetch.store_empty = false)
 CHANGE(hooks_pending_in_outage, input->limits.once = input->hooks.pending = true;
-       input->jobs.run = 1; input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700)
+       input->jobs.total_run = 1; input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700)
 CHANGE(vetoed, input->fetch.vetoed = true; input->fetch.demand = input->fetch.idle_children = 0;
        input->fetch.store_empty = false)
 CHANGE(vetoed_empty, input->fetch.vetoed = input->limits.stop_when_empty = true;

@@ -569,7 +569,7 @@ static bool death_causes_poll(fixture *f, int child)
     jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_FAILED);
     settle(f);
     jobq__scheduler_update_input(f->scheduler);
-    return f->scheduler->input.hooks.poll;
+    return f->scheduler->input.hooks.should_fetch;
 }
 
 static void poll_hooks(fixture *f)
@@ -593,7 +593,7 @@ static void test_deaths_in_a_busy_worker_share_a_poll(void **state)
     advance_clock(50);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->input.hooks.poll);
+    assert_true(f->scheduler->input.hooks.should_fetch);
 }
 
 /* The hook takes the free child, and withdrawing the start would need a renewal. */

@@ -1,17 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves waiting jobs between lanes, for kv_commit.lua. A lane is an ordered list of blocked jobs
--- that wait for the same concurrency or rate limits. A job stores the name of its lane as its group
--- (includes/blocked.lua). A job that those limits had already admitted (made ready) becomes blocked
--- again. Its admission flags say how it counts against the limits.
+-- Moves waiting jobs between lanes, for kv_commit.lua. A lane is an ordered list of "blocked" jobs,
+-- which wait for the same pauses and concurrency or rate limits. Normally each group, such as a
+-- customer, has one lane. If an operator pauses only the jobs named "export", those move to a lane
+-- of their own, so that they do not hold up the rest of their group.
+--
+-- A job stores the name of its lane in its group field. A move takes the job from one of two places:
+--
+-- - A blocked job is a record in the hash :jobs, with a member in the sorted set :blocked that
+--   gives its position (includes/blocked.lua).
+-- - A job that the limits have already "admitted" is ready, and is an entry of a stream
+--   (includes/streams.lua). It becomes blocked again.
 --
 -- The caller has read the jobs with peek.lua, and a job that has changed since is skipped. Each
 -- move is reported in the journal, the queue's event log, as an arrival in the new lane.
 --
 -- A move (jobq_move in driver/interface.h) has these arguments:
 --
---   job id; the lane, available time and admission flags with which the job was peeked; its new
---   lane, available time and admission flags; 1 if it goes ahead of the rest of its new lane
+--   id                             the job's id
+--   old_lane, old_time, old_flags  what peek.lua returned: its lane, due time and admission flags
+--                                  (JOBQ_ADMISSION_*, how it counts against the limits)
+--   lane, time, flags              their new values
+--   goes_first                     1 if it goes ahead of the rest of its new lane
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -49,7 +59,7 @@ local function move_jobs(queue, first, last)
 
     -- Deletes a ready job's stream entry and returns the job as a record, or nil if it has changed.
     local function take_ready(id, lane, time)
-        local location = call('HGET', queue .. ':ids', id)
+        local location = call('HGET', queue .. ':ids', id) -- "priority:entry id"
         if not location then
             return nil
         end
@@ -59,13 +69,16 @@ local function move_jobs(queue, first, last)
             return nil
         end
         local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-        if consumer and consumer ~= REQUEUED then -- reserved, or rescued from an expired lease
+        -- A job that was delivered can be moved only if its worker has given it back (REQUEUED).
+        -- Otherwise it is reserved, or was recovered from a worker whose lease expired.
+        if consumer and consumer ~= REQUEUED then
             return nil
         end
 
-        -- Keep what earlier deliveries have stored under the location of the entry.
+        -- A stream entry cannot be changed, so its delivery count, cancel request and progress are
+        -- stored beside it. Carry them over before they are deleted with the entry.
         local meta = decode_meta(encoded_meta, entry_id, delivery_count)
-        -- Attachments (saved step results and signals) are looked up only if it was ever delivered.
+        -- Attachments, such as saved step results, matter only after a delivery (fence > 0).
         meta.has_attachments = meta.fence > 0 and job_has_attachments(queue, id)
         local cancel = cancel_request(queue, location, encoded_meta)
         local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
@@ -74,9 +87,11 @@ local function move_jobs(queue, first, last)
             meta.has_detail = true
         end
 
+        -- Report that its admission flags become 0, which frees its place in the old limits.
         journal_change(queue, job, admission_of(current_meta(queue, location, encoded_meta)), 0)
         delete_entry(queue, location)
         call('HDEL', queue .. ':ids', id)
+        -- Admitted jobs are in the streams 10 to 19, which stand for the priorities 0 to 9.
         return {job = job, meta = encode_meta(meta, cancel), priority = priority % RDS_PRIORITIES}
     end
 
@@ -90,10 +105,11 @@ local function move_jobs(queue, first, last)
             record.job = with_group(record.job, id, lane)
             record.meta =
                 with_admission(with_available_time(record.meta, tonumber(time)), tonumber(flags))
-            record.time = goes_first == '1' and GOES_FIRST or 0 -- a marker, not a time
+            -- A blocked job needs no time of death or expiry, so that field holds this flag.
+            record.time = goes_first == '1' and GOES_FIRST or 0
             append_pair(ids_and_records, id, encode_record(record.meta, record.priority,
-                JOBQ_BLOCKED, 0, record.time, record.job))
-            append_pair(new_members, '0', blocked_member(id, record))
+                JOBQ_BLOCKED, 0, record.time, record.job)) -- 0: no reason of death
+            append_pair(new_members, '0', blocked_member(id, record)) -- every score is 0
             arrivals[lane] = (arrivals[lane] or 0) + 1
         end
     end
