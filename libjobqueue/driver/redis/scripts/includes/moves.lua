@@ -5,7 +5,7 @@
 -- customer, has one lane. If an operator pauses only the jobs named "export", those move to a lane
 -- of their own, so that they do not hold up the rest of their group.
 --
--- A job stores the name of its lane in its group field. A move takes the job from one of two places:
+-- A job has the name of its lane in its group field. A move takes the job from one of two places:
 --
 -- - A blocked job is a record in the hash :jobs, with a member in the sorted set :blocked that
 --   gives its position (includes/blocked.lua).
