@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes the child jobs that a handler "calls", that is, starts and waits for (call.c). They are
- * stored as one batch, which is a kind of "flow". If the parent is retried, it reopens the same
- * flow as its next "generation".
+ * Pushes the child jobs that a handler starts and then waits for. call.c does the waiting.
+ *
+ * Suppose that an import job starts one child for each of three files. The three are stored as one
+ * batch. If one of them fails for good and the import is retried, the same batch is reopened: the
+ * failed child runs again, and the two that are done do not.
  */
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H
@@ -12,21 +14,29 @@
 #include "core/client/message.h"
 #include "core/job/job.h"
 
+/* The children for which a handler waits together. */
 typedef struct {
     const jobq_job *parent;
-    jobq_slice flow;    /* the id of the batch */
-    int64_t generation; /* how often the call has reopened the flow */
-    jobq_message *const *messages;
-    jobq_step *outcomes; /* the parent job owns their strings */
+    jobq_slice flow; /* the id of the batch ("flow" is the general term for batches and chains) */
+    int64_t generation; /* 0 at first, and one more each time that the batch is to be reopened */
+
+    jobq_message *const *messages; /* each child's name, payload and options */
+    jobq_step *outcomes; /* each child's id and result or error; `parent` owns the strings */
     size_t count;        /* of both arrays */
 } jobq__children;
 
-/* Validates and encodes one child. `push` borrows from its message. Returns 0 or an error code. */
+/* Validates messages[index] and encodes it into `push`, but stores nothing. The child inherits its
+ * parent's context and tags, and by default its priority. `push` borrows from the message. Returns
+ * 0 or an error code. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push);
-/* Stores the flow and the children that it does not have yet. A new generation also retries the
- * dead children. Any number of processes may repeat this at any time. Returns 0, JOBQ_ENOTFOUND if
- * the flow has expired, a retryable error while it is being cancelled, or another error code. */
+
+/* Creates the batch if necessary, and pushes the children that it does not have yet. If
+ * `generation` is higher than the stored one, this reopens the batch and retries its dead children.
+ * No child is pushed twice, even if the call is repeated after a crash or by two workers at once.
+ *
+ * Returns 0 or an error code. The code is JOBQ_ENOTFOUND if the batch to reopen has expired, and
+ * JOBQ_EBUSY (try again later) if its children are still being cancelled. */
 int jobq__children_push(jobq__store *store, const jobq__children *children);
 
 #endif

@@ -15,6 +15,9 @@
  * For example, a job completes the steps "reserve" and "charge", and then fails for good. The next
  * run undoes "charge". The run after that undoes "reserve", and makes the job dead. job->undo_run
  * is set during these two runs.
+ *
+ * jobq__undo_load makes the decision at the start of a run, and jobq_job_check_undos the one at its
+ * end. The replay in between is in begin.c.
  */
 #include "api/steps/undo.h"
 
@@ -35,9 +38,8 @@ static int discard_undone_steps(jobq_job *job, const jobq__undos *undos)
     return rc < 0 ? rc : jobq__steps_load(job);
 }
 
-/* Sets job->undo_run for a job that has a request. If the job was completely undone and an
- * operator has retried it since, it starts afresh instead. A fence is the serial number of a run,
- * and the retry fence is the number of the last run before the operator's retry. */
+/* Sets job->undo_run for a job that has an undo request. If the job was completely undone and an
+ * operator has retried it since, it starts afresh instead. */
 static int apply_undo_request(jobq_job *job)
 {
     jobq__undos undos;
@@ -45,6 +47,8 @@ static int apply_undo_request(jobq_job *job)
 
     if (rc < 0)
         return rc;
+    /* A fence is the serial number of a run. The retry fence is that of the last run before an
+     * operator's retry, so a record with a higher fence was written after the retry. */
     if (!jobq__undos_are_in_progress(&undos, jobq__job_retry_fence(job)))
         return discard_undone_steps(job, &undos);
     job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));
@@ -54,6 +58,7 @@ static int apply_undo_request(jobq_job *job)
     return 0;
 }
 
+/* Reads the stored steps into job->steps, once per run, and acts on an undo request among them. */
 int jobq__undo_load(jobq_job *job)
 {
     int rc;
@@ -131,8 +136,8 @@ void jobq__undo_refuse(jobq_job *job, const char *cause)
                     (jobq__job_error){.message = jobq__slice_text(cause)});
 }
 
-/* Called when an undo has succeeded or failed for good. A run performs only one undo, so the job is
- * suspended without a delay. Unless it is made dead here, it then runs again at once. */
+/* Called when an undo has succeeded or failed for good. It ends the run, because a run performs
+ * only one undo. */
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out)
 {
     const jobq__step_record *record = &undo->record;
@@ -145,11 +150,15 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
                                           jobq__slice_text(record->error_trace)});
     else if (job->undo_run && job->undo_run->undos.pending == 1) /* this was the last one */
         jobq__undo_finish(job);
+
+    /* This stops the handler. The job runs again at once, unless it was ended above. */
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
 }
 
-/* ---- the public functions -------------------------------------------------------------------- */
+/* ---- giving up ------------------------------------------------------------------------------- */
 
+/* Notes that the handler has failed the job on purpose, or has not caught the failure of a step. If
+ * that would make the job dead, its pending undos run first. */
 void jobq_job_give_up(jobq_job *job)
 {
     if (job)
@@ -178,6 +187,7 @@ int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
     if (rc < 0 || undos.pending == 0)
         return rc;
     jobq_job_give_up(job);
+    /* No reason is forced, because the job is not dead until its undos have run. */
     jobq__job_force_failure(job, outcome, JOBQ__REASON_NONE, job->job_error);
     return 1;
 }
@@ -195,9 +205,15 @@ int jobq_job_is_undoing(jobq_job *job)
     return has_steps <= 0 ? has_steps : job->undo_run != NULL;
 }
 
-/* Called if the handler has returned without beginning a step or running an undo. Pending undos can
- * then never run, for example because a deployment has removed their steps, so the job fails. If
- * the job is being undone and has no pending undo, it ends with its original error. */
+/* ---- checks after the handler has returned --------------------------------------------------- */
+
+/* Called if the handler has returned without beginning a step (replaying one does not count) or
+ * running an undo. A deployment may have changed the handler since its steps were stored. The job
+ * becomes dead in three cases:
+ *
+ * 1. The replay met a step that has no stored outcome, and never got to the step to undo.
+ * 2. Undos are pending, but the handler no longer reaches their steps, so they can never run.
+ * 3. The job is being undone and no undo is left. It ends with its original error. */
 static int handle_return_without_steps(jobq_job *job)
 {
     const struct jobq__undo_run *undo_run = job->undo_run;
@@ -224,8 +240,11 @@ static int handle_return_without_steps(jobq_job *job)
 }
 
 /* Fails the job if an earlier run began a step with an undo, and this run has taken a path without
- * that step. `verb` says what the handler has just done: "returned", or "committed" its steps,
- * which drops their undos. Returns 1 if the job was failed, 0 if not, or an error code. */
+ * that step. If the first try ran "charge" and the second bypasses it, for example, the job would
+ * otherwise succeed with a charge that its handler knows nothing of.
+ *
+ * `verb` says what the handler has just done: "returned", or "committed" its steps, which drops
+ * their undos. Returns 1 if the job was failed, 0 if not, or an error code. */
 int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
 {
     char message[JOBQ__UNDO_MESSAGE_SIZE];
@@ -273,6 +292,9 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
         if (rc < 0)
             return rc;
     }
+
+    /* If the job was ended, just now or earlier in the run, jobq__job_force_failure has saved the
+     * reason in forced_reason and the error in suspension_error. */
     if (job->forced_reason == JOBQ__REASON_NONE)
         return 0;
 

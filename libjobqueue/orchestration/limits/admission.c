@@ -598,7 +598,7 @@ static void update_groups(admitter *self, const jobq__round *round)
     revoke_overtaken_jobs(self);
     /* A group that was idle gets no credit for the turns that it has missed. */
     for (size_t i = 0; i < self->group_count; i++)
-        jobq__turn_catch_up(&self->groups[i], self->queue.clock);
+        jobq__turn_catch_up(&self->groups[i], self->queue.last_served_turn);
 }
 
 /* Returns the flags that tell workers whether another round would achieve anything. */

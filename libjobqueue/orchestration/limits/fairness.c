@@ -135,8 +135,8 @@ static void advance_turn(const stride_scheduler *self, const eligible_group *gro
 {
     jobq__group_state *state = group->state;
 
-    self->queue->clock = jobq__max(self->queue->clock, group->place.turn);
-    state->turn = jobq__max(state->turn, self->queue->clock) + stride(state);
+    self->queue->last_served_turn = jobq__max(self->queue->last_served_turn, group->place.turn);
+    state->turn = jobq__max(state->turn, self->queue->last_served_turn) + stride(state);
     for (jobq__lane *lane = &state->base; lane; lane = lane->next)
         if (has_finished_waiting(self, lane))
             lane->turn = 0;

@@ -13,10 +13,8 @@
  * The group with the lowest turn is served next (fairness.h), so a round reads only the start of
  * the index. The keys of an idle group or queue are deleted.
  *
- * A job name, tag or argument can have a limit too, and is then called a "selector". If the name
- * Export has one, acme's blocked exports move from its "base lane" to a lane of their own, so that
- * they do not hold up its other jobs. Such lanes are indexed in "wait lists" instead of RUNNABLE
- * (lanes.h).
+ * The sections below handle the QUEUE_STATE, RUNNABLE and GROUP keys, and then rebuild records that
+ * cannot be decoded. state.h describes each field.
  */
 #include "orchestration/limits/state.h"
 
@@ -37,18 +35,20 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
 }
 
-/* out->rules, the configured limits, must be set. Returns false if the record is unreadable. */
+/* Decodes what put_queue has written. The caller must have set out->rules, the configured limits.
+ * Returns false if the record is unreadable. */
 static bool decode_queue(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
 {
     jobq__decoder in = jobq__record_open(value);
 
-    out->clock = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN); /* the turn that was served last */
+    out->last_served_turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
     out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);   /* GROUP keys */
     out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT); /* RUNNABLE keys */
-    out->scan_from = jobq__decode_bytes(&in);        /* where a scan of all groups continues */
-    out->has_damaged_index = jobq__decode_byte(&in); /* the indexes were found damaged */
+    out->scan_from = jobq__decode_bytes(&in); /* where a scan of all groups continues */
+    out->has_damaged_index = jobq__decode_byte(&in);
     out->has_default_group = jobq__decode_byte(&in);
     out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS); /* extra groups to read */
+    /* `lanes` is the state of the limits on job names, tags and arguments. */
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
     jobq__queue_lanes_decode(&out->lanes, &in);
     out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
@@ -68,7 +68,7 @@ static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
     const jobq_slice lanes = jobq__queue_lanes_encode(&queue->lanes);
     jobq__buf *value = jobq__txn_encoder(txn);
 
-    jobq__encode_int(value, queue->clock);
+    jobq__encode_int(value, queue->last_served_turn);
     jobq__encode_int(value, queue->active_groups);
     jobq__encode_int(value, queue->runnable_groups);
     jobq__encode_bytes(value, queue->scan_from);
@@ -77,9 +77,14 @@ static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__encode_int(value, queue->lookahead);
     jobq__buf_add(value, lanes.p, lanes.n);
     jobq__usage_encode(value, &queue->usage);
-    jobq__txn_update(txn, queue_key(txn), jobq__txn_sealed(txn));
+    jobq__txn_update(txn, queue_key(txn), jobq__txn_sealed(txn)); /* `value` with a checksum */
 }
 
+/* Writes the queue's record, or deletes it if the queue has become idle.
+ *
+ * A job name, tag or argument can have a limit too, and is then called a "selector". Such limits
+ * apply across groups, so their state is saved here, as queue->lanes. It includes "wait lists",
+ * indexes like RUNNABLE of the groups whose jobs wait for a selector (lanes.h). */
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 {
     bool uses_selectors;
@@ -152,8 +157,12 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
 }
 
 /* Adds, moves or deletes the group's key in the RUNNABLE index. runnable_turn is the turn in the
- * stored key, or 0 if there is no key. A "conditional" lane waits for a selector or for more urgent
- * jobs, and is in a wait list instead. */
+ * stored key, or 0 if there is no key.
+ *
+ * A group's blocked jobs wait in "lanes", and all start in the lane group->base. If the job name
+ * Export has its own limit, acme's exports move to another lane, so that they do not hold up its
+ * other jobs. RUNNABLE covers only the base lane. A "conditional" lane, which waits for a selector
+ * or for more urgent jobs, is in a wait list instead. */
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
@@ -201,8 +210,10 @@ void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t t
 }
 
 /* Corrects the number of jobs in the base lane to `count`, for example after blocked jobs were
- * deleted. Pending job events refer to earlier totals, so the totals must never decrease.
- * Correcting 10 arrived and 4 taken to 2 jobs therefore gives 12 arrived and 10 taken. */
+ * deleted. Correcting 10 arrived and 4 taken to 2 jobs gives 12 arrived and 10 taken.
+ *
+ * The totals must never decrease. A later round may still get the store's report "the lane was
+ * empty when `arrived` was 10", and raise `taken` to 10. That must not hide the 2 jobs. */
 void jobq__group_recount(jobq__group_state *group, int64_t count)
 {
     if (group->arrived - group->taken != count)
@@ -297,21 +308,22 @@ static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__que
         return;
     if (group.runnable_turn > 0) {
         queue->runnable_groups++;
-        if (queue->clock == 0 || group.runnable_turn < queue->clock)
-            queue->clock = group.runnable_turn;
+        if (queue->last_served_turn == 0 || group.runnable_turn < queue->last_served_turn)
+            queue->last_served_turn = group.runnable_turn;
     }
     queue->usage.admitted += group.usage.admitted;
     queue->usage.unstarted += group.usage.unstarted;
 }
 
-/* Replaces the queue's record by one that is computed from the records of its groups. Its virtual
- * clock restarts at the earliest turn of a runnable group. */
+/* Replaces the queue's record by one that is computed from the records of its groups. Serving
+ * resumes at the earliest turn of a runnable group. */
 static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* scan_from and has_damaged_index make the next rounds visit every group, which restores the
-     * wait lists. */
+    /* The wait lists are lost. To restore them, the next rounds visit every group, starting at the
+     * name "", and check its index entries. may_undercount keeps the usage from becoming negative
+     * when a job ends that the new totals do not include. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .has_damaged_index = true,
                                .lanes = {.txn = txn},
@@ -384,6 +396,7 @@ static void reset_queue_if_unreadable(jobq__txn *txn)
         rebuild_queue(txn, key);
 }
 
+/* Rebuilds the group's record, or the queue's if group.p is NULL, unless it can be decoded. */
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
 {
     if (group.p)

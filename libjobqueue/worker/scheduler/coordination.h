@@ -8,6 +8,13 @@
  * Each exchange (the store call that acknowledges and fetches jobs) reports the status of its
  * queues, which says whether a round is needed. A queue that uses none of these features never
  * needs one.
+ *
+ * For example, a worker asks for 4 jobs and gets none, but the status says that the queue has
+ * "runnable" jobs: blocked ones that their limits now allow. The worker runs a round, which admits
+ * some, and its next exchange fetches them.
+ *
+ * Times are on the monotonic clock, except for those in `status` and last_round_store_ms, which are
+ * on the store's clock.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_COORDINATION_H
 #define JOBQ_WORKER_SCHEDULER_COORDINATION_H
@@ -16,63 +23,93 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
+/* What this worker knows about one of its queues. */
 typedef struct {
-    jobq_queue_status status;                       /* the latest that is known */
-    int64_t reported_ms;                            /* monotonic time of that status */
-    size_t demand;                                  /* blocked jobs to admit in the next round */
-    uint8_t min_priority;                           /* admit no job with a lower priority */
-    int64_t round_duration_ms, round_ended_mono_ms; /* of the last round */
-    int64_t last_round_store_ms; /* store time of this worker's last successful round, or 0 */
-    int64_t timer_distance_ms;   /* from then to the next timer, or 0 */
-    int failures;                /* consecutive failed rounds */
-    int64_t retry_at_ms;         /* monotonic; no round runs before it */
-    bool must_block_ready_jobs;  /* the queue has a limit, and ready jobs that must be blocked */
+    jobq_queue_status status; /* from the latest exchange or round */
+    int64_t reported_ms;      /* when the status was last read */
+
+    /* What the next round should admit, according to the last fetch. */
+    size_t demand;        /* the number of jobs that this worker could use */
+    uint8_t min_priority; /* a less urgent job would only wait behind the ready ones */
+
+    /* The last round, by which a busy worker limits the time that it spends on rounds. */
+    int64_t round_duration_ms, round_ended_mono_ms;
+    /* When the last successful round ran, and how far away the queue's next timer (such as a
+     * schedule's next run) was then. Each is 0 if there was none. If the timer later seems further
+     * away, the store's clock was set back, and a round must correct the timer. */
+    int64_t last_round_store_ms;
+    int64_t timer_distance_ms;
+
+    int failures;        /* consecutive failed rounds */
+    int64_t retry_at_ms; /* no round runs before this time */
+
+    bool must_block_ready_jobs; /* see "ready jobs that need an admission" below */
 } jobq__coordinated_queue;
 
 typedef struct jobq__coordination {
     jobq__coordinated_queue *queues; /* parallel to scheduler->queues */
-    size_t last_found;               /* where the next search by name starts */
-    /* Until this monotonic time, the worker polls instead of waiting on the store. A wait would end
-     * at once, because a queue needs a round that this worker is delaying. */
+    size_t last_found;               /* the index at which the next search by name starts */
+
+    /* An idle worker waits on the store, which wakes it when a round is due. While the worker
+     * delays a due round, each such wait would end at once, so it polls until this time instead. */
     int64_t poll_until_ms;
-    int64_t last_fetch_ms; /* monotonic; 0 if all queues were polled since */
-    /* The next round may admit a job with a higher priority than the fetched ones, so it must not
-     * be put off for them. */
+    /* The time of the last fetch. A fetch that the first queue fills does not report on the others.
+     * If it has left a status overdue, the next exchange only reads the statuses, and sets this to
+     * 0. */
+    int64_t last_fetch_ms;
+    /* A job with a raised priority has made room under its limit. The next such job should run
+     * before the prefetched ones, so the round that admits it must not be put off. */
     bool expects_urgent_job;
-    /* For the current exchange, in the order of its queues: */
+
+    /* The results of the current exchange. The arrays are parallel to exchange->queues. */
     jobq_queue_status *reports;
     jobq__queue_demand *demands;
     bool has_jobs_to_block; /* it has fetched jobs that need an admission */
-    bool omitted_queues;    /* in the latest fetch; see jobq__coordination_prepare */
+    bool omitted_queues;    /* jobq__coordination_prepare left queues out of the latest fetch */
 } jobq__coordination;
 
+/* Allocates the arrays of scheduler->coordination. Returns 0 or JOBQ_ENOMEM. */
 int jobq__coordination_init(jobq__scheduler *scheduler);
 void jobq__coordination_free(jobq__scheduler *scheduler);
-/* Tells the scheduling policy (scheduler->input) when the coordinator needs attention. */
-void jobq__coordination_update_input(jobq__scheduler *scheduler);
 
-/* Keeps the queues that need a round active (active.h). */
+/* ---- before an exchange ---------------------------------------------------------------------- */
+
+/* A worker with very many queues ignores the idle ones (active.h). This keeps it from ignoring
+ * those that need a round. */
 void jobq__coordination_keep_active(jobq__scheduler *scheduler);
-/* Makes the exchange report the status of its queues. If a queue has blocked jobs that only await
- * an admission, the queues after it are omitted, because they must not overtake those jobs. */
+/* Whether the named queue has runnable jobs, and its rounds are not failing. */
+bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name);
+/* Makes the exchange report the status of its queues. If the worker serves "high" before "low", and
+ * "high" has runnable jobs, this also leaves "low" out, whose jobs would overtake them. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);
-/* Schedules a round if the write for a job (its settlement) concerns the coordinator. Call it for
- * each settlement that the store has answered, before jobq__coordination_record_exchange. */
+
+/* ---- after an exchange ----------------------------------------------------------------------- */
+
+/* Schedules a round if the write for a job (its settlement) makes room under a limit or advances a
+ * batch, for example. Call it for each settlement that the store has answered, before the next
+ * function. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement);
-/* Records the reports of a successful exchange. Returns true if it omitted queues that should now
- * be fetched from. */
+/* Saves the status and the demand of each queue after a successful exchange. Returns true if the
+ * caller should fetch again, because the queues that were left out need no longer wait. */
 bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange);
-/* Whether a job that was just fetched must wait for an admission instead of starting. */
+
+/* ---- ready jobs that need an admission ------------------------------------------------------- */
+
+/* Whether a fetched job must be moved to the state "blocked" instead of starting. A job can be
+ * ready without having been admitted, for example if its limit was set after it was pushed. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record);
-/* Whether the queue's latest status shows blocked jobs that only await an admission. */
-bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name);
-/* Makes the next jobq__coordination_run block the ready jobs of a queue that has a limit. */
+/* Makes jobq__coordination_run block such jobs of the named queue in bulk. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name);
 
-/* Whether fetched jobs are waiting to be passed to child processes. Rounds then get at most a third
- * of this process's time, and each one handles the job outcomes of several exchanges. */
+/* ---- running rounds -------------------------------------------------------------------------- */
+
+/* Tells the worker's main loop, through scheduler->input, when the next round is due and when the
+ * statuses must be read again. */
+void jobq__coordination_update_input(jobq__scheduler *scheduler);
+/* Whether passing the fetched jobs to child processes is more urgent than running a round. A
+ * queue's rounds then get at most a third of this process's time. */
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler);
 /* Runs one round for each queue that needs it. If it fails, only that queue's rounds back off. */
 void jobq__coordination_run(jobq__scheduler *scheduler);

@@ -4,18 +4,14 @@
  * which store calls to make, whether to stop, and how long to sleep. This is a pure function
  * of a snapshot of the worker's state.
  *
- * Terms:
- * - An exchange is one store call that settles ended jobs (stores their outcomes) and fetches new
- *   ones. A settlement is "postponed" if it met a database lock.
- * - A fetched job is "prefetched" until it is "assigned" to a child process.
- * - "Control" means pause, restart and cancel requests.
- * - "Hooks" are jobs that run the `failed` callbacks of dead jobs.
- * - A "round" is one run of the coordinator, which fires schedules, advances batches and applies
- *   rate and concurrency limits. A queue's "status" says whether it needs one.
- * - An "outage" lasts from a failed store call until an exchange succeeds.
+ * A job passes through three counts of input->jobs. It is `prefetched` when the worker has reserved
+ * it, `assigned` once it was sent to a child, and `unsettled` from its end until its outcome is
+ * stored. One store call, an "exchange", both stores outcomes and fetches new jobs.
  *
- * jobq__policy_decide_actions, near the end, is the entry point. policy.h describes each field of
- * its input and output.
+ * The entry point is jobq__policy_decide_actions, near the end. After some shared predicates, the
+ * sections answer its questions in order: whether to stop, what to fetch, what to poll for, whether
+ * a stopping worker can exit, and how long to sleep. policy.h describes each field of the input and
+ * output.
  */
 #include "worker/scheduler/policy.h"
 
@@ -30,11 +26,14 @@ enum {
     HOOKS_PER_FETCH = 32 /* each needs a further call, which reads its dead job */
 };
 
+/* ---- the worker's state ---------------------------------------------------------------------- */
+
 static bool is_stopping(const jobq__policy_input *input)
 {
     return input->control.stop != JOBQ__SHUTDOWN_NONE;
 }
 
+/* An outage lasts from a failed store call until an exchange succeeds. */
 static bool in_outage(const jobq__policy_input *input)
 {
     return input->outage.failures > 0;
@@ -67,7 +66,8 @@ bool jobq__policy_queues_are_empty(const jobq__policy_input *input)
     return input->fetch.store_empty && !input->fetch.may_have_jobs;
 }
 
-/* Whether a fetch could return a job or hook for this worker to run. */
+/* Whether a fetch could return a job or a hook. A hook is an internal job that runs the `failed`
+ * callback of a dead job, and waits in a separate queue. */
 static bool may_find_work(const jobq__policy_input *input)
 {
     if (input->fetch.vetoed) /* the application's `looping` listeners refuse new jobs */
@@ -79,8 +79,10 @@ static bool may_find_work(const jobq__policy_input *input)
     return !jobq__policy_queues_are_empty(input);
 }
 
-/* Whether an unread control request, a round or a maintenance run is about to be processed. Each
- * can make jobs available, for example by resuming a queue or ending a job's delay. */
+/* Whether the worker is about to do one of three things that can make jobs available:
+ * - read a new control request (an operator's pause, resume, restart or cancel);
+ * - run a "round" of the coordinator, which fires schedules, advances batches and applies limits;
+ * - run maintenance, which makes delayed jobs ready when they are due. */
 static bool may_get_work_soon(const jobq__policy_input *input)
 {
     return input->control.read_at_ms != 0 || input->fetch.round_pending ||
@@ -208,7 +210,7 @@ static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
     }
 }
 
-/* ---- decisions ------------------------------------------------------------------------------- */
+/* ---- what to fetch and store ----------------------------------------------------------------- */
 
 static int64_t job_limit(const jobq__policy_input *input)
 {
@@ -264,6 +266,8 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
 }
 
+/* Whether there are outcomes to store now. One that met a database lock is postponed for a
+ * while. */
 static bool has_due_settlements(const jobq__policy_input *input)
 {
     return input->jobs.unsettled > input->jobs.postponed ||
@@ -300,6 +304,8 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
     }
 }
 
+/* ---- what to poll for ------------------------------------------------------------------------ */
+
 /* Whether to block on the store until it reports a job.
  *
  * This requires an idle child. Suppose that all children are busy and the only ready job came from
@@ -320,9 +326,9 @@ static bool must_poll_control(const jobq__policy_input *input)
     return input->jobs.assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
 }
 
-/* Whether the worker must poll to learn that a round is needed. A wait on the store reports that,
- * but a worker whose children are all busy does not wait there, and its schedules would not
- * fire. */
+/* Whether the worker must poll for its queues' status, which says whether a round is needed. A wait
+ * on the store reports that, but a worker whose children are all busy does not wait there, and its
+ * schedules would not fire. */
 static bool must_poll_status(const jobq__policy_input *input)
 {
     return !is_stopping(input) && !waits_on_store(input);
@@ -352,6 +358,8 @@ static bool should_read_control(const jobq__policy_input *input, bool calls_stor
         return true;
     return is_due(input, input->control.poll_at_ms) && !calls_store && must_poll_control(input);
 }
+
+/* ---- when a stopping worker exits ------------------------------------------------------------ */
 
 /* Whether the store may still have jobs reserved for this worker. in_doubt means that a failed
  * call may have reserved jobs of which the worker does not know. */

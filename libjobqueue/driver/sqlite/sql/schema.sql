@@ -7,17 +7,21 @@
 -- driver finds a row again after reading it, and keep counters from overflowing. The library
 -- corrects other invalid values when it reads them.
 --
--- A job is a row of jobqueue_job, to which other tables refer by its primary key, `seq`. Names in
--- braces are replaced at build time (queries/common.sql). The comments use these terms:
+-- A job is a row of jobqueue_job, to which other tables refer by its primary key, `seq`. In the
+-- simplest case, a push also adds a row to jobqueue_ready. A worker replaces that by a row in
+-- jobqueue_reserved, runs the job, and deletes the reservation and the job.
 --
--- - The coordinator is the part of the library that applies limits, fires schedules and advances
---   flows (chains and batches). Each of its runs, a round, reads the journal, a log of job events.
--- - A job that has a group (a name, such as a customer's, by which limits count jobs) is blocked
---   until the coordinator admits it, that is, lets it run.
--- - A successor is a job that waits for a started job to release their common unique key.
+-- The sections are: queues and jobs; where a job waits; data that belongs to a job; workers and
+-- monitoring; the coordinator; pushing in SQL; unique jobs. Names in braces are replaced at build
+-- time (queries/common.sql).
 
--- `capacity` limits the number of jobs in the queue. Any worker can act as the queue's coordinator,
--- so the three `claim` columns form an expiring lock that lets one do so at a time.
+-- ---- queues and jobs ----------------------------------------------------------------------------
+
+-- `capacity` limits the number of jobs in the queue.
+--
+-- The coordinator is the part of the library that applies a queue's concurrency and rate limits,
+-- fires its schedules and advances its flows (chains and batches). Any worker can run it, so the
+-- three `claim` columns form an expiring lock that lets one do so at a time.
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
     id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -37,17 +41,24 @@ CREATE TABLE jobqueue_queue(
     flags INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
--- Finds the queues whose coordinator is due. If blocked jobs could be admitted (`flags & 1`,
--- JOBQ_QUEUE_HAS_RUNNABLE), the timestamp is 1, which is always in the past.
+-- Finds the queues whose coordinator is due for a run (a "round"). If the limits would let a
+-- waiting job start (`flags & 1`, JOBQ_QUEUE_HAS_RUNNABLE), the time is 1, which is always in the
+-- past.
 CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 ELSE wake_at END);
 
+-- `header` holds the job's options, `body` its payload, and `version` the payload's version.
+--
 -- Four counters say how earlier runs ended: with an error (failures), with the death of the process
 -- (crashes), by the handler putting the job back (releases), or in order to wait for a time, a
--- message or child jobs (suspensions). `header` holds the job's options and `body` its payload.
+-- message or child jobs (suspensions).
 --
 -- Most jobs leave the columns of these optional features at their defaults:
 --
--- - Limits: `admission` records whether the limits of group_name have let the job run.
+-- - Limits: they count jobs by group_name, such as a customer. A job with a group is "blocked"
+--   until the coordinator "admits" it, that is, lets it run, and notes that in `admission`. It then
+--   goes ahead of other jobs of its priority: with priority 7, its `rank` changes from 5 to 4.
+-- - Unique jobs: only one live job of a queue owns a unique_key. One more job, its "successor", can
+--   wait for the started owner to release the key.
 -- - Flows: `journaled` makes the job report its end, so that its chain or batch can advance.
 -- - Results: `tracked` keeps the finished job, so that a client can read its result.
 -- - Idempotent pushes: dedup_ms is how long the finished job's id still prevents a duplicate.
@@ -125,6 +136,8 @@ CREATE INDEX jobqueue_job_dead ON jobqueue_job(reason, died_at, seq, state) WHER
 CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
+-- ---- where a job waits --------------------------------------------------------------------------
+
 -- A live job that is not a successor has a row in exactly one of the next five tables.
 -- Reserving a job therefore never rewrites the row that contains its payload.
 
@@ -154,9 +167,10 @@ CREATE TABLE jobqueue_delayed(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 
--- Jobs that wait for a concurrency limit, a rate limit or their group's turn. group_name may have a
--- suffix that separates jobs with different limits; LANE_MAX is the longest such name. RANKS is the
--- number of possible ranks, so subtracting it puts a job ahead of every priority.
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn. If a customer's
+-- exports have a limit of their own, they get a suffix on group_name, so that they do not hold up
+-- the customer's other jobs. LANE_MAX is the longest name with a suffix. RANKS is the number of
+-- possible ranks, so subtracting it puts a job ahead of every priority.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
@@ -176,11 +190,15 @@ CREATE TABLE jobqueue_reserved(
 );
 CREATE INDEX jobqueue_reserved_worker ON jobqueue_reserved(worker, queue);
 
+-- ---- data that belongs to a job -----------------------------------------------------------------
+
+-- The job's last error.
 CREATE TABLE jobqueue_error(
     seq INTEGER PRIMARY KEY,
     error BLOB NOT NULL
 );
 
+-- The job's earlier attempts.
 CREATE TABLE jobqueue_history(
     seq INTEGER NOT NULL,
     position INTEGER NOT NULL,
@@ -203,6 +221,8 @@ CREATE TABLE jobqueue_attachment(
     value BLOB NOT NULL
 );
 CREATE UNIQUE INDEX jobqueue_attachment_job ON jobqueue_attachment(queue, seq, key);
+
+-- ---- workers and monitoring ---------------------------------------------------------------------
 
 -- A worker renews its lease with each heartbeat. If the lease expires, its reserved jobs are
 -- rescued (made ready again), and those listed in `running` count as crashed. The columns from
@@ -267,6 +287,8 @@ CREATE TABLE jobqueue_activity(
 CREATE UNIQUE INDEX jobqueue_activity_queue ON jobqueue_activity(kind, queue, at, label);
 CREATE INDEX jobqueue_activity_at ON jobqueue_activity(kind, at);
 
+-- ---- the coordinator ----------------------------------------------------------------------------
+
 -- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
 -- in the index.
 CREATE TABLE jobqueue_kv(
@@ -279,9 +301,10 @@ CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
 -- What has happened since the coordinator last ran. `kind` is one of:
 --
 -- - CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
--- - SHORTFALL: the coordinator tried to admit jobs of a group, and found job_count too few. `mark`
---   is a value that the coordinator passed with that attempt.
--- - MESSAGE: `data` is a message for the coordinator.
+-- - SHORTFALL: the coordinator tried to admit jobs of a group, and found job_count too few, for
+--   example because they were deleted. `mark` is how many jobs had joined the group by then, from
+--   which the coordinator corrects its count.
+-- - MESSAGE: `data` is a request to the coordinator, such as a signal to deliver.
 CREATE TABLE jobqueue_journal(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
@@ -316,6 +339,8 @@ BEGIN
     ON CONFLICT(queue, group_name) DO UPDATE SET job_count = job_count + 1;
 END;
 
+-- ---- pushing in SQL -----------------------------------------------------------------------------
+
 -- An application can push in plain SQL by inserting into the view jobqueue_push. SQLite's triggers
 -- have no variables or return values, so the view's trigger uses the one row of this table instead.
 -- The application then reads job_id and result.
@@ -327,6 +352,8 @@ CREATE TABLE jobqueue_push_result(
     result TEXT,
     due INTEGER
 );
+
+-- ---- unique jobs --------------------------------------------------------------------------------
 
 -- When a job releases its unique key, its successor acquires the key and is scheduled.
 CREATE TRIGGER jobqueue_key_released AFTER UPDATE OF state, key_state ON jobqueue_job

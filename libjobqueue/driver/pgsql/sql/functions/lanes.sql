@@ -16,14 +16,12 @@
 --   blocked.place    5   its rank before it is admitted, which is 1 more and therefore odd
 --   blocked.place  -15   that rank minus RANKS, if it must go first in its lane
 --
--- Jobs that leave a lane leave deleted rows at its start. To stay fast, scans skip such a run of
--- rows, a "gap" (gaps.sql). Whoever blocks new jobs reports their lane and earliest available_at as
--- an "arrival" in the table `journal`, from which the coordinator later corrects the gap.
---
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
+-- ---- looking at waiting jobs --------------------------------------------------------------------
+
 -- Returns the columns of a job that peek() needs, or no row if the job was deleted manually. The
--- planner inlines this function.
+-- planner inlines this function, and `OFFSET 0` keeps it one index lookup per job.
 CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean,
     enqueued_at bigint
@@ -39,9 +37,9 @@ $$;
 --    below_priority? Returns up to limits[1], lowest priority first. The coordinator blocks such
 --    jobs again while more urgent jobs keep the workers busy.
 -- 2. Otherwise: which jobs are next in each lane? Returns the first limits[i] blocked jobs of each
---    lanes[i], with a range_index of i - 1.
+--    lanes[i]. range_index says which lane a row belongs to, counting from 0.
 --
--- The function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
+-- The function is STABLE so that all its statements read from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
     queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean
 ) RETURNS TABLE (
@@ -54,6 +52,7 @@ DECLARE
     arrival_times bigint[];
     ignores_gaps boolean;
 BEGIN
+    -- Question 1. range_index, goes_first and body do not apply, and are 0, false and NULL.
     IF lanes[1] IS NULL THEN
         RETURN QUERY SELECT 0::bigint, peeked.*, false, entry.rank::int,
             entry.available_at, entry.seq, NULL::bytea
@@ -65,10 +64,14 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Suppose that a lane's gap ends at 10:05, and a job available since 10:02 has just arrived.
-    -- Skipping the whole gap would miss that job, so the scan gets the time of the lane's earliest
-    -- arrival. If there are too many arrivals to read, every scan gets the time 0 and skips
-    -- nothing. The two txid columns say where the journal's unprocessed rows start.
+    -- Question 2. Jobs that leave a lane leave deleted rows at its start. To stay fast,
+    -- scan_blocked() skips a recorded run of such rows, a "gap" (gaps.sql).
+    --
+    -- Suppose that a gap ends at 10:05, and a job available since 10:02 has just been blocked.
+    -- Skipping the whole gap would miss that job. But whoever blocks a job also writes its lane and
+    -- time, an "arrival", to the table `journal`. So find the earliest unprocessed arrival of each
+    -- lane, and skip only up to that time. The two txid columns say where the unprocessed rows
+    -- start.
     IF EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = queue_name) THEN
         SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
         INTO arrival_lanes, arrival_times, ignores_gaps
@@ -76,7 +79,8 @@ BEGIN
             @.earliest_arrivals(queue_name, c.floor_txid, c.pending_txids) a;
     END IF;
 
-    -- Scan each lane, and convert each `place` back to goes_first and a rank.
+    -- Scan each lane, and convert each `place` back to goes_first and a rank. If there were too
+    -- many arrivals to read (ignores_gaps), the time 0 makes the scan skip nothing.
     RETURN QUERY SELECT request.ordinal - 1, head.*
     FROM unnest(lanes, limits) WITH ORDINALITY request(lane, max_jobs, ordinal), LATERAL (
         SELECT peeked.*, entry.place < 0 AS goes_first, (entry.place + {RANKS}) % {RANKS} AS rank,
@@ -88,10 +92,19 @@ BEGIN
         LIMIT request.max_jobs) head;
 END $$;
 
--- Blocks each job seqs[i] in lanes[i], with the available_at times[i] and the admission flags[i].
--- go_first[i] is 1 to put it at the front, or else 0. A job is skipped if it is locked, or no
--- longer has the old_* values that peek() returned. The caller has the queue's lock, and must call
--- shrink_blocked_gaps() before it admits jobs, because a moved job may land inside a gap.
+-- ---- moving jobs --------------------------------------------------------------------------------
+
+-- Moves blocked jobs to other lanes, and blocks admitted jobs again. Each array has one element per
+-- job:
+--
+--   seqs                              its primary key
+--   old_lanes, old_times, old_flags   its lane, available_at and admission, as peek() returned them
+--   lanes, times, flags               the new values of these three
+--   go_first                          1 to put it at the front of its lane, or else 0
+--
+-- A job is skipped if it is locked or is no longer where peek() found it, for example because a
+-- worker has reserved it. The caller has the queue's lock, and must call shrink_blocked_gaps()
+-- before it admits jobs, because a moved job may land inside a gap.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -103,7 +116,8 @@ BEGIN
     -- Earlier moves may have left many deleted rows in the old lanes. Record those as gaps.
     PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
 
-    -- Take the jobs out of their old positions.
+    -- Take the jobs out of their old positions. DELETE has no SKIP LOCKED, so subqueries lock the
+    -- rows and return their addresses (ctid).
     -- To avoid deadlocks, all functions lock a job's row before its row in `ready` or `blocked`.
     WITH jobs AS MATERIALIZED (
         SELECT expected.*, j.rank, expected.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
@@ -130,6 +144,7 @@ BEGIN
         RETURNING e.seq)
     SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
     INTO were_ready, moved;
+
     -- Tell the coordinator that the jobs which were ready no longer count against the limits.
     -- JOB_EVENT_NONE says that nothing else, such as a completion, has happened to them.
     IF were_ready <> '{}' THEN
