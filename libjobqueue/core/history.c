@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores summaries of completed jobs, so that they can be listed after the jobs have been deleted.
- * It uses two kinds of entries in the activity log, the store's table of time series:
+ *
+ * They are kept in the activity log, the store's table of time series. An entry of that log
+ * (jobq_activity) is identified by its kind, queue, time and `label`. Writing an existing entry
+ * adds to its `sums`, keeps the greater `peak` and replaces its `data`. The history uses two kinds:
  *
  *  - A chunk (JOBQ__ACTIVITY_RECENT) holds the summaries that one process has collected within a
  *    second.
@@ -14,10 +17,6 @@
  * When the totals exceed the option `history_size`, a worker evicts the oldest chunks. Adding up
  * the chunks instead would be slow, because a quiet queue has one per job. If a process dies
  * between changing a chunk and its totals, the totals are inexact until that day expires.
- *
- * An entry is identified by its kind, queue, time and `label`. Writing an existing entry adds to
- * its `sums`, keeps the greater `peak` and replaces its `data`. A read or eviction takes entries
- * until their `weight` adds up to the requested amount.
  */
 #include "core/history.h"
 
@@ -36,12 +35,13 @@ enum {
     MEGABYTE = 1 << 20,
     CHUNK_BYTES = 15000, /* with the summary that exceeds this, a chunk usually fits into 16 KiB */
     CHUNK_SPAN_MS = 1000,
-    /* The estimated overhead of a chunk's row and indexes. A chunk's weight is its size in these
-     * units. */
+    /* The estimated overhead of a chunk's row and indexes. It is also the unit of a chunk's
+     * `weight`, its size as the store sees it: a read or eviction takes entries until their weights
+     * add up to the requested amount. */
     ROW_BYTES = 128,
-    LABEL_BYTES = 7, /* a chunk's label is a random big-endian number, its key */
-    SHORT_PAGE_BYTES = 32 << 10,
-    PAGE_BYTES = 256 << 10,
+    LABEL_BYTES = 7,             /* a chunk's label is a random big-endian number, its key */
+    SHORT_PAGE_BYTES = 32 << 10, /* a page of about a hundred jobs, for a reader with is_short */
+    PAGE_BYTES = 256 << 10,      /* a normal page, of about a thousand jobs */
     /* A worker checks the size after writing about 1/64 of `history_size`, and evicts about that
      * much at a time. Workers that trim at the same moment thus evict little more than one
      * would. */
@@ -128,6 +128,7 @@ static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
     return true;
 }
 
+/* Decodes the first summary and advances `data`. Returns false at the end or for damaged data. */
 bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
 {
     int64_t *const numbers[] = SUMMARY_NUMBERS(out);
@@ -152,21 +153,22 @@ bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
 
 /* ---- totals ---------------------------------------------------------------------------------- */
 
+/* Returns the start of the oldest day whose history has not expired. */
 int64_t jobq__history_start_ms(int64_t now_ms)
 {
     return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Returns an empty totals entry for the day of `at_ms`. Its data is `max_text`, the worker's
+/* Returns an empty totals entry for the day of `at_ms`. Its data is `max_mb_text`, the worker's
  * `history_size` in decimal, so that readers can show the limit without knowing the options. */
-static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_text)
+static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_mb_text)
 {
     return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,
                            .queue = queue,
                            .label = {"", 0},
                            .at_ms = at_ms / DAY_MS * DAY_MS,
                            .weight = 1,
-                           .data = jobq__slice_text(max_text)};
+                           .data = jobq__slice_text(max_mb_text)};
 }
 
 /* The `peak` of a totals entry says where the day's history begins: at its earliest job or, once
@@ -258,6 +260,7 @@ static void add_queue_totals(jobq_history *sum, const jobq_activity *days, size_
         sum->oldest_at_ms = oldest_at_ms;
 }
 
+/* Adds up the totals of `queue`, or of all queues if queue.p is NULL. */
 int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, jobq_history *out)
 {
     jobq_batch batch = {0};
@@ -329,6 +332,7 @@ static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
     return chunk;
 }
 
+/* Buffers a summary. It is dropped if `history_size` is 0 or memory runs out. */
 void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *summary)
 {
     const int64_t at_ms = summary->ended_at_ms;
@@ -369,6 +373,7 @@ static void set_chunk_key(buffered_chunk *chunk, uint64_t key)
         chunk->label[i] = (unsigned char)(key >> 8 * (LABEL_BYTES - 1 - i));
 }
 
+/* Appends the entries for the buffered chunks to `out`, an array of jobq_activity. */
 void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out)
 {
     uint64_t key;
@@ -378,20 +383,20 @@ void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq_
     /* A random key keeps workers from overwriting each other's chunks of the same millisecond.
      * Incrementing it keeps this worker's chunks in order. */
     key = jobq__rng_u64();
-    jobq__format(buffer->max_text, sizeof(buffer->max_text), "%d", (int)buffer->max_mb);
+    jobq__format(buffer->max_mb_text, sizeof(buffer->max_mb_text), "%d", (int)buffer->max_mb);
     for (buffered_chunk *chunk = buffer->oldest; chunk; chunk = chunk->next, key++) {
         set_chunk_key(chunk, key);
         if (chunk->count > 0)
-            collect_chunk(chunk, totals_entry(queue, chunk->last_at_ms, buffer->max_text), out);
-        buffer->until_trim -= chunk_size(chunk);
+            collect_chunk(chunk, totals_entry(queue, chunk->last_at_ms, buffer->max_mb_text), out);
+        buffer->bytes_until_trim -= chunk_size(chunk);
     }
     /* Jobs that did not fit into the buffer are reported as evicted. */
     if (buffer->dropped_at_ms) {
-        jobq_activity totals = totals_entry(queue, buffer->dropped_at_ms, buffer->max_text);
+        jobq_activity totals = totals_entry(queue, buffer->dropped_at_ms, buffer->max_mb_text);
 
         mark_evicted_until(&totals, buffer->dropped_at_ms);
         jobq__buf_add(out, &totals, sizeof(totals));
-        buffer->until_trim -= ROW_BYTES;
+        buffer->bytes_until_trim -= ROW_BYTES;
     }
 }
 
@@ -403,9 +408,11 @@ void jobq__history_clear(jobq__history_buffer *buffer)
     buffer->bytes = buffer->dropped_at_ms = 0;
 }
 
+/* ---- evicting -------------------------------------------------------------------------------- */
+
 /* Deletes about `bytes` of the oldest chunks, and subtracts them from the totals. *evicted_out says
  * whether there were any. */
-static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char *max_text,
+static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char *max_mb_text,
                  bool *evicted_out)
 {
     jobq_batch batch = {0};
@@ -418,7 +425,7 @@ static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char
 
     *evicted_out = range.entries != NULL;
     for (const jobq_activity *chunk = range.entries; chunk && rc == 0; chunk = chunk->next) {
-        jobq_activity totals = totals_entry(queue, chunk->at_ms, max_text);
+        jobq_activity totals = totals_entry(queue, chunk->at_ms, max_mb_text);
         const int64_t jobs = chunk->sums[JOBS] - chunk->sums[REMOVED_JOBS];
 
         /* The masks bound corrupt values. */
@@ -433,15 +440,15 @@ static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char
     return rc < 0 ? rc : 0;
 }
 
-/* Evicts chunks until the stored history fits. To avoid measuring it after every write, until_trim
- * counts down the written bytes, and nothing happens before that count is negative. */
+/* Evicts chunks until the stored history fits. To avoid measuring it after every write, this does
+ * nothing until writes have used up bytes_until_trim. */
 int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
                        int64_t now_ms)
 {
     const int64_t max_bytes = buffer->max_mb * MEGABYTE;
     const int64_t step_bytes = max_bytes / TRIM_STEPS + CHUNK_BYTES;
 
-    if (buffer->until_trim >= 0)
+    if (buffer->bytes_until_trim >= 0)
         return 0;
     for (int i = 0; i < TRIM_STEPS; i++) {
         jobq_history size;
@@ -450,15 +457,15 @@ int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_sl
         bool evicted = false;
 
         if (rc == 0 && excess > 0)
-            rc = evict(store, queue, excess < step_bytes ? excess : step_bytes, buffer->max_text,
+            rc = evict(store, queue, excess < step_bytes ? excess : step_bytes, buffer->max_mb_text,
                        &evicted);
         if (rc < 0 || !evicted) {
-            buffer->until_trim = step_bytes;
+            buffer->bytes_until_trim = step_bytes;
             return rc;
         }
     }
-    /* The excess can be huge after `history_size` was lowered. until_trim is still negative, so the
-     * next call continues. */
+    /* The excess can be huge after `history_size` was lowered. bytes_until_trim is still negative,
+     * so the next call continues. */
     return 0;
 }
 
@@ -520,6 +527,7 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
     return 0;
 }
 
+/* Puts the next page of chunks, newest first, into reader->chunks. */
 int jobq__history_read(jobq__history_reader *reader)
 {
     int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / ROW_BYTES;

@@ -29,12 +29,12 @@ typedef struct {
     struct jobq__chunk *oldest, *newest; /* a linked list */
     int64_t bytes;                       /* of all chunks but the newest */
     int64_t max_mb;                      /* the option `history_size` */
-    char max_text[8];                    /* max_mb as text, stored so that readers can show it */
+    char max_mb_text[8];                 /* max_mb as text, stored so that readers can show it */
     /* If summaries were dropped for lack of room, the time when the latest of those jobs ended;
      * otherwise 0. It is stored like an eviction, so that readers know where the history begins. */
     int64_t dropped_at_ms;
     /* How many more bytes may be written before jobq__history_trim measures the stored history. */
-    int64_t until_trim;
+    int64_t bytes_until_trim;
 } jobq__history_buffer;
 
 /* Buffers the summary of a completed job. Nothing is recorded if memory runs out. */
@@ -43,7 +43,7 @@ void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *
  * borrow the buffer's memory. */
 void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out);
 /* Evicts the queue's oldest stored chunks if they exceed `history_size`. Measuring them takes a
- * store call, so this does nothing until `until_trim` is used up. */
+ * store call, so this does nothing until `bytes_until_trim` is used up. */
 int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
                        int64_t now_ms);
 /* Frees the buffered summaries. The buffer can be used again. */

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store layer, through which the rest of the library calls drivers. It connects on first use
- * and after a fork, validates arguments, and splits requests that exceed the driver's limit. An
- * exchange is one call that stores settlements (the outcomes of finished jobs) and reserves new
- * jobs. If the store rejects a value in an exchange, this layer retries the settlements one by one.
+ * The store layer, through which the rest of the library calls drivers. A store is the database
+ * that holds the jobs, and a DSN is its URL. This layer connects on first use and after a fork,
+ * validates arguments, and splits requests that exceed the driver's limit.
  *
- * A store is the database that holds the jobs, and a DSN is its URL. Functions that return int
- * return 0 or a negative error code unless stated otherwise. This header also declares the small
- * helpers that all drivers use.
+ * Most jobq__store_* functions wrap one driver operation. driver/interface.h has the details of
+ * those operations and their parameter structs. The last sections here are helpers for drivers.
+ *
+ * Functions that return int return 0 or a negative error code unless stated otherwise. A slice (a
+ * pointer and a length) is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
@@ -15,6 +16,8 @@
 #include "config/settings.h"
 #include "driver/interface.h"
 #include "util/buf.h"
+
+/* ---- results --------------------------------------------------------------------------------- */
 
 /* The list of jobs or workers that a driver returns, and their memory. A zero-initialized batch is
  * empty. */
@@ -26,9 +29,11 @@ struct jobq_batch {
 };
 void jobq__batch_reset(jobq_batch *batch); /* empties the batch but keeps its memory */
 void jobq__batch_free(jobq_batch *batch);
-/* Like jobq_batch_copy, but an absent slice (one with a NULL pointer) stays absent. Returns false
- * if out of memory. */
+/* Copies a slice into the batch's memory. An absent one stays absent. Returns false if out of
+ * memory. */
 bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from);
+
+/* ---- store handles --------------------------------------------------------------------------- */
 
 typedef struct jobq__store jobq__store;
 
@@ -49,30 +54,44 @@ const char *jobq__store_file(const jobq__store *store);
 /* Whether the store is a file that does not exist yet. */
 bool jobq__store_file_is_missing(const jobq__store *store);
 
-/* These wrap the operations in driver/interface.h. All may be called in a forked child. */
+/* Creates or migrates the schema. */
 int jobq__store_schema(jobq__store *store);
+
+/* ---- pushing and running jobs ---------------------------------------------------------------- */
+
 /* Pushes the items in chunks of the driver's max_batch. If a chunk fails, earlier chunks stay
  * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
-/* After a failed exchange, this is the result of each settlement that is not known to be
- * committed. */
-enum { JOBQ__UNCONFIRMED = 1 };
-/* Sets exchange->settled if every settlement has a known result, even if the call fails.
+
+/* An exchange stores "settlements" (the outcomes of finished jobs) and reserves new jobs in one
+ * call. If the store rejects a value, the settlements are retried one by one. Sets
+ * exchange->settled if every settlement has a known result, even if the call fails.
  *
  * An exchange can also replace the stored list of the worker's running jobs. If a settlement is
  * skipped because another transaction has locked its job, that job must stay listed. The new list
  * is then not sent, and running_count is set to 0. */
 int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange);
+/* After a failed exchange, this is the result of each settlement that is not known to be
+ * committed. */
+enum { JOBQ__UNCONFIRMED = 1 };
+
+/* Renews a worker's lease, its time-limited claim to the jobs that it has reserved. */
 int jobq__store_renew(jobq__store *store, jobq_renewal *params);
 int jobq__store_deregister(jobq__store *store, jobq_slice worker);
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out);
 int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 /* Live workers, and workers whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
+/* Blocks until a queue may have a ready job. Returns a JOBQ_WAIT_* reason or an error code. */
 int jobq__store_wait(jobq__store *store, const jobq_wait *params);
+/* Finds out which of a worker's many queues have work. */
 int jobq__store_watch(jobq__store *store, jobq_watch *params);
+/* Makes due jobs ready, recovers the jobs of expired leases, and deletes expired data. */
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *params);
-/* Searches all queues if `queue` is absent. */
+
+/* ---- inspecting jobs and queues -------------------------------------------------------------- */
+
+/* Finds a job by its id. Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 /* The same, but leaves out a body or result of more than JOBQ_LARGE_BYTES. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
@@ -80,40 +99,75 @@ int jobq__store_list(jobq__store *store, jobq_list_params *params);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params); /* any number */
+/* Counts a long queue's jobs one page at a time. Requires a driver that has this operation. */
+int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page);
+/* Checks the store for problems, and reports them in `params`. */
+int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
+
+/* ---- administration -------------------------------------------------------------------------- */
+
+/* Applies an action, such as a retry or a deletion, to any number of unreserved jobs. */
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params);
+/* Moves jobs to another queue. */
 int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params);
+/* Reads or changes pauses and restart requests. */
 int jobq__store_control(jobq__store *store, jobq_control *params);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params);
 /* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */
 int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n);
+/* Deletes a queue's waiting jobs. */
 int jobq__store_clear(jobq__store *store, jobq_clear_params *params);
+/* Reads or sets the maximum size of a queue. */
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params);
+/* Inserts jobs exactly as another store has returned them. */
+int jobq__store_restore(jobq__store *store, const jobq_restore *params);
+
+/* ---- the activity log: time series for monitoring -------------------------------------------- */
+
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
+/* Deletes the oldest entries, and returns them without their data. */
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range);
+/* Deletes the entries outside the range. */
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
-int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
+
+/* ---- the application's own statements and transactions --------------------------------------- */
+
+/* Executes a handler's statement, but only if its worker still holds the job. */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params);
+/* Builds the SQL that pushes or completes a job in the application's transaction. */
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params);
 /* Reads the id of a server's database, to compare it with that of the application's connection.
  * Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
+/* Lists the queues with pushes or signals that such transactions have committed, but that the
+ * workers have yet to apply. */
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
-/* Requires a driver that has this optional operation. */
-int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page);
+
+/* ---- the state of limits, schedules, flows and steps ----------------------------------------- */
+
+/* Reads from a queue's key-value data and from its log of job events. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params);
 /* Reads waiting jobs without reserving them. Their ids, names and group names are never absent, and
  * are NUL-terminated. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek);
+/* Atomically writes key-value data together with the resulting changes to jobs. */
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit);
+/* Reads or writes named values that are stored with a job, such as the results of its steps. */
 int jobq__store_attachments(jobq__store *store, jobq_attachments *params);
-int jobq__store_restore(jobq__store *store, const jobq_restore *params);
+
+/* ---- the store's clock, and support for applications' tests ---------------------------------- */
+
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
+/* Moves the store's clock forward. */
 int jobq__store_advance_time(jobq__store *store, int64_t ms);
+/* These imitate a rollback. The first gives the following writes a label (0 = none), and the second
+ * reverts the pushes, flows and signals that have the label. */
 int jobq__store_label_writes(jobq__store *store, int64_t label);
 int jobq__store_undo_writes(jobq__store *store, int64_t label);
 
-/* driver/registry.c */
+/* ---- drivers and DSNs ------------------------------------------------------------------------ */
+
 /* Returns NULL with the error set if the scheme is unknown. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n);
 void jobq__driver_list(char *out, size_t size); /* the built-in drivers: "sqlite, memory" */
@@ -126,10 +180,10 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
 /* The DSN with its password replaced by "***", NUL-terminated in the arena. */
 const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena);
 
-/* Failure-hook jobs, which run the application's `failed` callback for a dead job, go to an
- * internal queue, whose name is this byte followed by the name of the failed job's queue. Users
- * cannot name or list internal queues. */
-enum { JOBQ__INTERNAL_QUEUE_MARK = 1 };
+/* Returns the value of an option in config->extra, or NULL. */
+const char *jobq__dsn_option(const jobq_driver_config *config, const char *name);
+
+/* ---- slices ---------------------------------------------------------------------------------- */
 
 static inline jobq_slice jobq__slice(const void *p, size_t n)
 {
@@ -140,10 +194,29 @@ jobq_slice jobq__slice_text(const char *s); /* NULL: absent */
 bool jobq__slice_equal(jobq_slice a, jobq_slice b);
 /* Searches a newline-separated list, such as a worker record's queues. */
 bool jobq__lines_contain(jobq_slice lines, const char *line, size_t n);
+
+/* Compares unsigned bytes, as the stores compare keys. Returns a value like that of memcmp. */
+int jobq__slice_compare(jobq_slice a, jobq_slice b);
+
+/* For qsort and bsearch on an array of jobq_slice. */
+int jobq__compare_slices(const void *a, const void *b);
+
+/* For qsort and bsearch on an array of jobq_kv. */
+int jobq__compare_kv_keys(const void *a, const void *b);
+
+/* ---- other helpers --------------------------------------------------------------------------- */
+
+/* Failure-hook jobs, which run the application's `failed` callback for a dead job, go to an
+ * internal queue, whose name is this byte followed by the name of the failed job's queue. Users
+ * cannot name or list internal queues. */
+enum { JOBQ__INTERNAL_QUEUE_MARK = 1 };
+
 static inline bool jobq__queue_is_internal(jobq_slice queue)
 {
     return queue.n > 0 && *(const char *)queue.p == JOBQ__INTERNAL_QUEUE_MARK;
 }
+
+/* A lease token identifies one reservation of a job. */
 static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
 {
     return a.word[0] == b.word[0] && a.word[1] == b.word[1] && a.word[2] == b.word[2];
@@ -155,18 +228,6 @@ static inline bool jobq__exchange_is_overdue(const jobq_exchange *exchange)
 {
     return exchange->next_due_ms > 0 && exchange->now_ms - exchange->next_due_ms >= 100;
 }
-
-/* Compares unsigned bytes, as the stores compare keys. Returns a value like that of memcmp. */
-int jobq__slice_compare(jobq_slice a, jobq_slice b);
-
-/* For qsort and bsearch on an array of jobq_slice. */
-int jobq__compare_slices(const void *a, const void *b);
-
-/* For qsort and bsearch on an array of jobq_kv. */
-int jobq__compare_kv_keys(const void *a, const void *b);
-
-/* Returns the value of an option in config->extra, or NULL. */
-const char *jobq__dsn_option(const jobq_driver_config *config, const char *name);
 
 static inline int64_t jobq__min(int64_t a, int64_t b)
 {

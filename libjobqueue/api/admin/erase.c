@@ -73,9 +73,11 @@ static int add_matching_job(void *context, const jobq_info *job)
     jobq__erasure *erasure = context;
     int rc = jobq__id_set_add(&erasure->matched, job->record->id);
 
-    /* Learn which argument identifies a person, such as `email` in a search for an address. */
+    /* If a search for an address has matched the argument `email`, remember that name. A related
+     * job with a different `email` is then known to be someone else's. */
     rc = rc < 0 ? rc : jobq__erasure_note_arguments(erasure, job);
-    /* Keep the job if a compensation needs it. Otherwise list it for marking in its flow. */
+    /* Add the job to `kept` if a pending compensation, such as a refund, needs its data. Otherwise,
+     * if it belongs to a flow, remember to mark it as erased there. */
     return rc < 0 ? rc : jobq__erasure_add_member(erasure, job);
 }
 
@@ -107,10 +109,11 @@ static int is_selected(jobq__erasure *erasure, const jobq_info *job)
     const jobq_record *record = job->record;
     const char *queue = erasure->selection.filter.queue;
 
-    /* A done job may have matched only by its history entry or by its result in a flow. The filter
-     * would miss that here, so rely on part 1. */
+    /* A done job may have matched only by its entry in the history of done jobs, or by its result
+     * in a flow. The filter would miss that here, so rely on part 1. */
     if (record->state == JOBQ_DONE && jobq__erasure_erases_job(erasure, record->id))
         return 1;
+    /* A child job or callback goes with the job that it derives from, even if it does not match. */
     if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
         return 1;
 
@@ -120,8 +123,8 @@ static int is_selected(jobq__erasure *erasure, const jobq_info *job)
     return jobq__selection_matches(&erasure->selection, job, erasure->store);
 }
 
-/* Returns 1 to delete the job, 0 to leave it, or an error code. Sets `keeps_selected_job` if the
- * erasure applies to the job but must keep it. */
+/* Returns 1 to delete the job, 0 to leave it, or an error code. If the erasure applies to the job
+ * but must keep it, this sets `keeps_selected_job`, so that part 3 deletes no flows. */
 static int decide_deletion(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
@@ -282,6 +285,7 @@ static int find_and_mark_jobs(jobq__erasure *erasure)
     rc = jobq__erasure_search_flows(erasure); /* fills `in_flows` */
     if (rc < 0)
         return rc;
+    /* Let the affected flows process their latest events before the queues are searched. */
     if (erasure->in_flows.count > 0)
         process_pending_events(erasure);
 
@@ -306,6 +310,7 @@ static int delete_jobs_hooks_and_flows(jobq__erasure *erasure)
     if (rc < 0)
         return rc;
     process_pending_events(erasure);
+    /* If any job remains, the deletion of flows is left for the next erasure. */
     return jobq__erasure_finish_flows(erasure, has_remaining_jobs);
 }
 
@@ -338,6 +343,8 @@ static int needs_second_round(const jobq__action_run *run)
     return rc;
 }
 
+/* ---- the framework's records ----------------------------------------------------------------- */
+
 /* Whether to erase the framework's record of a matching job, such as its row in failed_jobs.
  *
  * A kept job keeps its record, with one exception. If its payload contains other people's jobs, the
@@ -357,6 +364,7 @@ static int erase_external_records(jobq__erasure *erasure)
     jobq__id_set ids = {0};
     int rc = 0;
 
+    /* A server that hides payloads does not search them either, so the erasure is incomplete. */
     if (erasure->selection.filter.search && erasure->selection.filter.hide_payloads) {
         jobq__action_skip(erasure->run, "hidden payloads were not searched; use the command line");
         return 0;
@@ -373,6 +381,8 @@ static int erase_external_records(jobq__erasure *erasure)
     jobq__id_set_free(&ids);
     return rc;
 }
+
+/* ---- the whole erasure ----------------------------------------------------------------------- */
 
 static int run_rounds(jobq__erasure *erasure)
 {
@@ -406,9 +416,10 @@ int jobq__erase_matches(jobq__action_run *run)
     run->action->budget_ms = budget_ms;
 
     jobq__erasure_report_related(&erasure); /* tells the user which jobs stay, and why */
+    /* Check the schedules of all queues. */
     if (rc == 0)
-        rc = jobq__index_each_key(erasure.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE,
-                                  report_schedule, run);
+        rc = jobq__index_each_key(erasure.store, /* indexed_kind */ JOBQ__KEY_SCHEDULE,
+                                  /* visited_kind */ JOBQ__KEY_SCHEDULE, report_schedule, run);
     rc = rc < 0 ? rc : erase_external_records(&erasure);
     jobq__erasure_free(&erasure);
     jobq__id_set_free(&run->jobs_with_erased_hook);

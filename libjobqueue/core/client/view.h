@@ -9,26 +9,36 @@
 
 #include "core/queue.h"
 
-/* Returns the handle that writes the rows which all producers need, such as unique keys. An open
- * transaction must not lock them, so a view leaves them to its parent. The exception is a store
- * with a single writer (SQLite), where the parent would wait for the application's own lock. */
+/* Returns the handle through which to write rows that all producers need, such as unique keys. An
+ * ordinary handle returns itself. A view returns its parent, because the application's transaction
+ * would keep those rows locked, and other producers would have to wait for its commit.
+ *
+ * On SQLite a view returns itself instead. There can be only one writer, so the parent would wait
+ * for the application's own lock. */
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue);
 
-/* Returns an error code unless the view's connection is to the store's database. */
+/* Returns 0 if the application's connection leads to the database that holds the jobs, and
+ * otherwise an error code. */
 int jobq__view_check_database(jobq_queue *view);
 
-/* Whether two paths are equal or lead to one file. */
+/* Whether two paths are equal or lead to one file. This is how SQLite databases are compared. */
 bool jobq__is_same_file(const char *a, const char *b);
 
-/* Compare-and-swap in the key-value table of `queue`: applies `change` if the key is missing or
- * still has the value `expected`. Waits for any transaction that is writing the key. *current_out
- * is its value afterwards, allocated in `out`. Returns 0 or an error code. */
+/* A compare-and-swap in the key-value data of the queue named `queue`. If two transactions create a
+ * batch or chain with the same application-chosen id, this lets only one of them claim the id.
+ *
+ * Writes `change` if its key is missing or still has the value `expected`, after waiting for any
+ * transaction that is writing the key. *current_out is the key's value afterwards, allocated in
+ * `out`, and so shows who has won. Returns 0 or an error code. */
 int jobq__view_swap_key(jobq_queue *view, jobq_slice queue, jobq_kv change, jobq_slice expected,
                         jobq_batch *out, jobq_slice *current_out);
 
-/* Stores a message, such as a signal, for the job `id`. The workers of the job's queue process it
- * after the commit. *is_dead_out tells whether the job is dead. Returns 0, JOBQ_ENOTFOUND without
- * an error message if the job is unknown or done, or another error code. */
+/* Stores a message for the job `id`, such as an approval that it waits for (Queue::signal). The
+ * workers of the job's queue deliver it after the commit. *is_dead_out tells whether the job has
+ * failed for good or was cancelled.
+ *
+ * Returns 0 or an error code. If the job is unknown or done, that is JOBQ_ENOTFOUND, and the caller
+ * must set the error's text. */
 int jobq__view_add_message(jobq_queue *view, jobq_slice id, jobq_slice message, bool *is_dead_out);
 
 #endif

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state and functions that exchange.c, settle.c, reserve.c and lease.c share. Terms:
+ * What exchange.c needs from settle.c, reserve.c and lease.c. An "exchange" is a worker's main
+ * store call: it settles finished jobs (records their outcomes) and reserves new ones.
  *
- *   exchange     one store call that settles jobs (records their outcomes) and reserves new ones
- *   stream       a Redis stream with jobs of one queue and priority
- *   direct read  a plain XREADGROUP on one stream, which follows reserve.lua in the same pipeline
- *   lease        the time for which a worker may keep its jobs; it is stored in each of its queues
- *   maintenance  making delayed jobs ready, and recovering the jobs of expired leases
+ * Ready jobs are in Redis streams, several per queue because of priorities. The script reserve.lua
+ * can read all of them in the right order, but passing jobs through Lua is slow. It therefore
+ * leaves the stream that is expected to have the jobs to a plain XREADGROUP, the "direct read".
+ *
+ * Both commands are sent in one pipeline, so together they can return too many jobs. If the worker
+ * wants 10, and gets 4 from the script and 10 from the direct read, the "surplus" of 4 is made
+ * ready again.
  */
 #ifndef JOBQ_DRIVER_REDIS_EXCHANGE_H
 #define JOBQ_DRIVER_REDIS_EXCHANGE_H
@@ -16,35 +19,57 @@
 /* The progress of reserving jobs in one exchange. */
 typedef struct {
     rds_store *store;
-    jobq_exchange *exchange;
-    uint32_t queues_hash; /* identifies the list exchange->queues */
+    jobq_exchange *exchange; /* the request; its list `out` receives the jobs */
+    uint32_t queues_hash; /* detects that exchange->queues differs from that of the last exchange */
+
     /* The state of exchange->out before this call, which a failure restores. */
     jobq_record *first_before, *last_before;
     size_t count_before;
-    size_t count;               /* jobs reserved so far */
-    size_t rescued_count;       /* those among them that came from an expired lease */
-    size_t bytes;               /* total size of their bodies */
-    jobq_slice *streams_in_use; /* for each queue, one character per stream */
-    size_t surplus_count;       /* jobs of the direct read that must be given back */
-    rds_token *surplus;
-    uint8_t last_stream; /* with last_queue: the stream of the last reserved job */
-    size_t last_queue;
-    /* The part of exchange->queues that this round trip reads: all, or on a Cluster one. */
-    size_t range_start, range_end;
-    int64_t now_ms; /* clock of the first server that replied */
-    int64_t due_ms; /* when maintenance is next due, by that server's clock; 0 = unknown */
 
-    bool has_direct_lease; /* the worker has a lease in the queue of the direct read */
-    bool lease_started;    /* a lease was created, or restarted after it had expired */
-    bool joined_queue;     /* the lease now covers a further queue */
-    bool exhausted;        /* no ready jobs remain */
-    bool script_only;      /* the next exchange must not use a direct read */
+    size_t count;         /* jobs reserved so far */
+    size_t rescued_count; /* those among them that were recovered from a dead worker */
+    size_t bytes;         /* total size of their bodies */
+
+    /* For each queue, a string from reserve.lua that names the queue's streams: "05" means the
+     * streams 0 and 5. It shows whether any stream remains to be read after the direct read. */
+    jobq_slice *streams_in_use;
+
+    /* The jobs of the direct read that must be given back. */
+    size_t surplus_count;
+    rds_token *surplus;
+
+    /* Where the last job came from. After a full batch, the next direct read uses that stream. */
+    uint8_t last_stream;
+    size_t last_queue; /* an index into exchange->queues */
+
+    /* The part of exchange->queues that this round trip reads. That is all of them, except on Redis
+     * Cluster, where a script can access only one queue. */
+    size_t range_start, range_end;
+
+    int64_t now_ms; /* the clock of the first server that replied */
+    /* When, by that clock, maintenance is next due, such as for a delayed job; 0 = unknown. */
+    int64_t due_ms;
+
+    /* What reserve.lua has reported about the worker's lease, the time for which it may keep its
+     * jobs. A lease is stored in each queue, and its expiry is how a dead worker is detected. */
+    bool has_direct_lease; /* it covers the direct read's queue; if not, those jobs are surplus */
+    bool lease_started;    /* it was created, or restarted after it had expired */
+    bool joined_queue;     /* it now covers a further queue */
+
+    bool exhausted; /* no ready jobs remain */
+    /* The next exchange must not use a direct read, because a queue has large or requeued jobs.
+     * XREADGROUP could neither limit the bytes nor deliver the requeued jobs first. */
+    bool script_only;
 } rds_fetch;
 
-/* settle.c: the three stages of settling, in the order in which they are called. */
+/* ---- settle.c: recording outcomes, in the order of the calls --------------------------------- */
+
+/* What is remembered about the scripts until their replies are read. */
 typedef struct rds_settle_batch rds_settle_batch;
-/* On a Cluster, stores the id-to-queue entries that the outcomes need, in a round trip of its
- * own. */
+
+/* On a Cluster, finding a job by its id can require a "route", an entry that names its queue. This
+ * stores the routes that the outcomes need, such as for a job that fails for good. It makes a round
+ * trip of its own. */
 int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange);
 /* Pipelines one script per queue, and sets *scripts_out to their number. */
 int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
@@ -52,17 +77,20 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 /* Sets the result JOBQ_ELEASE for each job that the worker no longer held. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
-/* lease.c: pipelines one script per queue to store the list of running jobs, and returns their
- * number. *complete_out is true if this handle knows the queue of every listed job. */
+/* ---- lease.c: what is needed to recover a dead worker's jobs --------------------------------- */
+
+/* Pipelines one script per queue to store which jobs are running, and returns the number of
+ * scripts. *complete_out is false if no job is running, or if the queue of one is unknown. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
                                    bool *complete_out);
-
-/* lease.c: pipelines a script that stores in which queues the worker may have jobs. */
+/* Pipelines a script that stores in which queues the worker may have jobs. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms);
+
+/* ---- reserve.c: reading the reserved jobs ---------------------------------------------------- */
 
 /* Whether the requested number of jobs or bytes has been reached. */
 bool jobq__redis_has_enough_jobs(const rds_fetch *fetch);
-/* Returns the COUNT argument of the direct read. */
+/* Returns how many jobs the direct read asks for. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch);
 /* Lowers fetch->due_ms to a server's `due_ms` (0 = none). `now_ms` is that server's clock, and the
  * first call stores it in fetch->now_ms. */

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Matches jobs with the pauses and limits of job names, tags and arguments.
+ * Finds the rules (pauses and limits) that apply to a job because of its name, tags or arguments.
+ * jobq__shared_rules is the queue's list of rules.
  *
- * A "selector" is a job name, tag or argument that has such a rule. Its id is a hash of 7
- * characters. A set of selectors is the concatenation of their sorted ids.
+ * A "selector" is a job name, tag or argument that has a rule. Its id is a hash of 7 characters,
+ * and a set of selectors is the concatenation of their sorted ids. If the name SendMail has a rate
+ * limit and the tag "bulk" is paused, a SendMail job with that tag has a set of 14 characters.
  *
- * The jobs of one group that match the same set wait together in a "lane", whose name is the group,
- * a separator and that set. When a job ends, its lane thus tells which limits it was using.
+ * Jobs wait for their limits by group, a label from the push such as "tenant-7". Within a group,
+ * the jobs with the same set wait together in a "lane", so that paused bulk mail does not hold up
+ * the tenant's other jobs. The lane's name contains the set. When a job ends, its lane thus tells
+ * which limits it was using.
+ *
+ * The transaction `txn` provides the current time, owns the returned strings and records errors.
  */
 #include "orchestration/limits/selectors.h"
 
@@ -47,6 +53,8 @@ jobq_slice jobq__selector_id(jobq__txn *txn, const jobq__shared_rule *item)
     return jobq__txn_copy(txn, jobq__slice(id, ID_SIZE));
 }
 
+/* A selector can have both a limit and a pause. This merges them into one rule, and leaves out a
+ * pause that has ended. */
 jobq__rule jobq__rule_for_selector(const jobq__txn *txn, const jobq__shared_rules *rules,
                                    jobq_slice id)
 {
@@ -71,6 +79,7 @@ bool jobq__rules_have_selectors(const jobq__shared_rules *rules)
     return false;
 }
 
+/* Whether matching needs the jobs' payloads, which contain their arguments. */
 bool jobq__rules_need_bodies(const jobq__shared_rules *rules)
 {
     for (size_t i = 0; i < rules->count; i++)
@@ -93,6 +102,7 @@ jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice 
 
 /* ---- sets of selectors ----------------------------------------------------------------------- */
 
+/* Takes the first id off the set. Returns false if the set is empty. */
 bool jobq__selectors_next(jobq_slice *selectors, jobq_slice *id_out)
 {
     if (selectors->n < ID_SIZE)
@@ -110,6 +120,7 @@ static bool has_id(jobq_slice selectors, jobq_slice wanted)
     return false;
 }
 
+/* Whether `other` is a subset of `selectors`. */
 bool jobq__selectors_include(jobq_slice selectors, jobq_slice other)
 {
     for (jobq_slice id; jobq__selectors_next(&other, &id);)
@@ -117,6 +128,8 @@ bool jobq__selectors_include(jobq_slice selectors, jobq_slice other)
             return false;
     return true;
 }
+
+/* ---- matching a job -------------------------------------------------------------------------- */
 
 /* `tags` is NULL or a list that is separated by commas. */
 static bool has_tag(const char *tags, jobq_slice tag)
@@ -140,6 +153,7 @@ static bool selects_job(jobq__txn *txn, const jobq__shared_rule *item, jobq_slic
     case JOBQ__BY_TAG:
         return has_tag(header->tags.p, item->subject);
     case JOBQ__BY_ARGUMENT:
+        /* This fails the transaction only if the comparison returns an error. */
         jobq__txn_fail(txn, jobq__arguments_match(header, body, item->subject, &matches));
         return matches;
     default:
@@ -152,6 +166,8 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, ID_SIZE);
 }
 
+/* Returns the set of selectors that match a job. `header` has the job's encoded options, including
+ * its tags, and `body` is its payload. */
 jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
                                    jobq_slice header, jobq_slice body)
 {

@@ -121,9 +121,9 @@ void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t
 
 /* Encodes the fields of an event about a job's attempt. `disposition` is what the retry policy
  * decided. A NULL `disposition` or `job_error`, or a negative duration, omits those fields. */
-void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
-                       const jobq__disposition *disposition, int64_t duration_ms,
-                       const jobq__job_error *job_error)
+void jobq__event_write_attempt(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
+                               const jobq__disposition *disposition, int64_t duration_ms,
+                               const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
     add_field(out, "attempt", "",

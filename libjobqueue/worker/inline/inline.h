@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of an inline worker (one that runs handlers in the calling process, without
- * children), used by inline.c and job.c.
+ * An inline worker runs one job at a time in the calling process, without child processes. inline.c
+ * has its loop, and job.c manages the running job.
+ *
+ * The loop drives the "scheduler", which fetches jobs, stores their outcomes and renews the lease
+ * (the worker's time-limited claim to its jobs). The loop stands still while a handler runs, so the
+ * lease is first extended beyond the job's timeout. For a job without a timeout, a thread renews it
+ * instead.
+ *
+ * No supervisor can kill the handler. At a timeout or a forced stop, a timer sends a signal, and
+ * the language binding then interrupts the handler.
  */
 #ifndef JOBQ_WORKER_INLINE_INLINE_H
 #define JOBQ_WORKER_INLINE_INLINE_H
@@ -20,56 +28,75 @@
  * jobs whose outcomes cannot be written yet, because another transaction has locked them. */
 enum { JOBQ__INLINE_MAX_INFLIGHT = 32 };
 
+/* All times are on the monotonic clock. */
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
     jobq__scheduler *scheduler;
-    jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
-    jobq__inflight *current;    /* the running job, or NULL */
-    int64_t started_us;         /* of the running job; all times are monotonic */
-    int64_t deadline_ms;        /* when it times out; 0 = never */
-    int64_t drain_deadline_ms;  /* when a shutdown interrupts it; 0 = never */
-    int64_t leased_deadline_ms; /* the deadline that the lease was last made to cover */
-    jobq__heartbeat *heartbeat; /* the thread that renews the lease of a job without a timeout */
-    int stop_signals;           /* how many have arrived */
-    bool timeout_received, stop_received; /* the handler has received that interrupt */
-    int64_t notify_at_ms;                 /* when systemd needs the next keep-alive */
-    jobq__notifier notifier;              /* disabled for run_next */
-    bool has_timer;
-    jobq__os_timer timer; /* sends the signal that interrupts the handler */
-    jobq__buf result_data;
-    jobq__memory_gauge memory;
-    jobq__usage_meter meter;
+    jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT]; /* memory for the scheduler's jobs */
+
+    /* The running job */
+    jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
+    int64_t started_us;
+    int64_t deadline_ms;       /* when it times out; 0 = never */
+    int64_t drain_deadline_ms; /* when a shutdown interrupts it; 0 = never */
+    /* The value of deadline_ms when the lease was last extended. Each durable step that a handler
+     * completes restarts its timeout, and the job may then need a longer lease. */
+    int64_t leased_deadline_ms;
+    jobq__heartbeat *heartbeat; /* the thread that renews the lease, or NULL */
+
+    /* Stopping */
+    int stop_signals;                     /* how many signals such as SIGTERM have arrived */
+    bool timeout_received, stop_received; /* the handler was already interrupted for this reason */
+
+    /* Notifications to systemd */
+    int64_t notify_at_ms; /* when the next keep-alive is due */
+    jobq__notifier notifier;
+
+    /* The timer that interrupts the handler */
+    bool has_timer; /* false if it could not be created */
+    jobq__os_timer timer;
+
+    /* What a job produces and uses */
+    jobq__buf result_data;     /* its encoded result or progress */
+    jobq__memory_gauge memory; /* checks the worker's memory limit */
+    jobq__usage_meter meter;   /* measures its CPU time and peak memory */
+
+    /* The event that was last returned for the application's listeners */
     jobq_event event;
     jobq_job event_job;      /* the job that `event` is about */
     jobq__buf event_payload; /* the header and body of event_job */
 };
 
-/* inline.c */
+/* ---- inline.c: the loop ---------------------------------------------------------------------- */
 
-/* Returns JOBQ_ROLE_INLINE or an error code. `single_job` is for the bindings' run_next(), which
- * runs at most one job, logs nothing and ignores restart requests. */
+/* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. `single_job` is for the bindings'
+ * run_next(), which runs at most one job, logs nothing and ignores restart requests. */
 int jobq__inline_begin(jobq_worker *worker, bool single_job);
 /* Waits for a job, an event or the end of the run. Returns a JOBQ_STEP_* value or an error code. */
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 /* Stores the remaining outcomes. Returns the exit code, or for run_next possibly an error code. */
 int jobq__inline_finish(jobq_worker *worker);
-int jobq__inline_restart_error(const jobq_worker *worker); /* sets and returns JOBQ_ERESTART */
+/* Sets and returns JOBQ_ERESTART, which says that this process must not run more jobs. */
+int jobq__inline_restart_error(const jobq_worker *worker);
 /* Stores the running job as crashed with the error `text`, because the process is about to die. */
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n);
 
-/* job.c */
+/* ---- job.c: the running job ------------------------------------------------------------------ */
 
-/* Makes the worker notice a jobq__control_block_stop. May be called from any thread. */
+/* Makes the worker notice that a stop was requested with jobq__control_block_stop, even while a
+ * handler runs. May be called from any thread. */
 void jobq__inline_stop(jobq_worker *worker);
 /* Stops the worker because a database connection of the application is no longer usable. */
 void jobq__inline_abandon_connection(jobq_worker *worker);
+/* Acts on the signals that have arrived: stops, pauses, resumes or logs the status. */
 void jobq__inline_handle_signals(struct jobq__inline *state);
-/* Returns a lease duration in ms that outlasts the job's timeout, or the normal one if it has
- * none. */
+/* Returns how many milliseconds the lease must last for a job with the options `policy`: beyond its
+ * timeout, or the normal lease period if it has none. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy);
 /* Makes a prefetched job the current one. worker->job must already be filled in. */
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight);
-/* Queues the running job's outcome for the store. `delay_ms` is a requested retry delay, or -1. */
+/* Ends the running job. The scheduler's next store call writes the outcome. `delay_ms` is the retry
+ * delay that the handler has requested, or -1 if it has requested none. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms);
 
 #endif

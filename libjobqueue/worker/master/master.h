@@ -77,7 +77,7 @@ typedef struct {
         bool source_changed;
         bool may_stop_preloading; /* the option preload was `auto` */
         int64_t poll_at_ms;       /* the next check for changed code */
-        int64_t limit_at_ms;      /* when the pool reaches recycle_time; 0 = not set yet */
+        int64_t too_old_at_ms;    /* when the pool reaches recycle_time; 0 = not set yet */
     } recycle;
 } jobq__master;
 

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Makes a pool pick up newly deployed code when its processes are recycled. This runs in the master
- * (the supervising process), if the option recycle_scope is `pool` or `command`.
+ * Makes a pool pick up newly deployed code when its processes are recycled (replaced after a number
+ * of jobs or some time). A pool consists of children that run jobs, a dispatcher that fetches the
+ * jobs, and a master that supervises them all. They share the flags in `control_block`. This file
+ * runs in the master, unless the option recycle_scope says to replace only single children.
  *
  * A framework's own worker, such as Laravel's queue:work, exits at its job or time limit and is
  * started again with the current code. A child that is forked from the master would keep the old
  * code. So when a child reaches such a limit, the whole pool exits:
  *
- * 1. The pool pauses (JOBQ__PAUSED_FOR_RECYCLE), and starts no more jobs.
- * 2. When its running jobs have ended, the dispatcher process stops the pool.
+ * 1. Two flags are set. should_recycle means "exit as soon as there are no jobs", and
+ *    JOBQ__PAUSED_FOR_RECYCLE keeps new jobs from starting.
+ * 2. When the running jobs have ended, the dispatcher stops the pool.
  * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
- *    that job. The pool then stops the next time that it has no jobs.
+ *    that job. should_recycle stays set, so the pool stops the next time that it has no jobs.
  *
  * Until the pool exits, it may still need new children. These normally inherit the application that
  * the master has loaded ("preloading"). With preload=auto, they load it themselves once the
@@ -41,6 +44,7 @@ void jobq__master_recycle_init(jobq__master *master)
         return;
     master->recycle.may_stop_preloading = worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO;
     jobq__release_init(&master->recycle.release);
+    /* The language binding lists the source files that this process has loaded. */
     if (worker->hooks.list_sources)
         worker->hooks.list_sources(add_source, &master->recycle.sources);
 }
@@ -53,6 +57,7 @@ void jobq__master_recycle_free(jobq__master *master)
 
 /* ---- changed code ---------------------------------------------------------------------------- */
 
+/* A poll reports each change only once, so the answer is remembered. */
 static bool has_changed_source(jobq__master *master)
 {
     if (!master->recycle.source_changed)
@@ -121,12 +126,12 @@ static void recycle_if_too_old(jobq__master *master)
 
     if (!max_ms || !master->any_child_started)
         return;
-    if (master->recycle.limit_at_ms == 0) { /* start the timer */
-        master->recycle.limit_at_ms = master->now_ms + max_ms;
-    } else if (master->now_ms >= master->recycle.limit_at_ms) {
+    if (master->recycle.too_old_at_ms == 0) { /* start the timer */
+        master->recycle.too_old_at_ms = master->now_ms + max_ms;
+    } else if (master->now_ms >= master->recycle.too_old_at_ms) {
         jobq__control_block_begin_recycle(master->control_block);
         jobq__master_wake_dispatcher(master);
-        master->recycle.limit_at_ms = master->now_ms + max_ms;
+        master->recycle.too_old_at_ms = master->now_ms + max_ms;
     }
 }
 
@@ -152,6 +157,7 @@ static void resume_if_job_runs_long(jobq__master *master)
             jobq__master_set_paused(master, JOBQ__PAUSED_FOR_RECYCLE, /* paused */ false);
 }
 
+/* Called in each iteration of the master's loop. */
 void jobq__master_recycle_tick(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;

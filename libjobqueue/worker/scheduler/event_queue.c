@@ -77,8 +77,8 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     if (!bytes)
         return;
 
-    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition,
-                      duration_ms, job_error);
+    jobq__event_write_attempt(&data, inflight->delivery, inflight->outcome, &inflight->disposition,
+                              duration_ms, job_error);
     jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;
     message.delivery = 0; /* only a job that the child must run has a delivery number */

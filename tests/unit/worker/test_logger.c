@@ -441,7 +441,8 @@ static void events_round_trip(void **state)
     const jobq_event_field *field;
 
     (void)state;
-    jobq__event_write(&data, &delivery, JOBQ_OUTCOME_FAILED, &disposition, 1500, &job_error);
+    jobq__event_write_attempt(&data, &delivery, JOBQ_OUTCOME_FAILED, &disposition, 1500,
+                              &job_error);
     assert_true(jobq__event_read(&event, "job.retrying", 12, data.p, data.n));
     assert_string_equal(jobq_event_name(&event), "job.retrying");
     assert_int_equal(event.data_count, 6);

@@ -12,15 +12,17 @@
 -- - A section in [brackets] is repeated for each row or list element (client/client.h).
 --
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
---
--- Rate and concurrency limits apply to groups of jobs, such as those of one tenant. A job with a
--- group is "blocked" until the coordinator, the code that applies limits, "admits" it. The column
--- `admission` is then nonzero. The coordinator learns of changes to jobs from a table of events,
--- the "journal".
+
+-- ---- constants ----------------------------------------------------------------------------------
 
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
--- value is its worker's key. A rescued job is one that became ready again because its worker's
--- lease expired. A successor is a job that waits for a reserved job to release its unique key.
+-- value is its worker's key. The less obvious states are:
+--
+--   RESCUED    ready again, because its worker's lease (its time-limited claim to its jobs) expired
+--   DEAD       failed for good, or cancelled
+--   SUCCESSOR  waits for a reserved job to release its unique key
+--   BLOCKED    waits for a rate or concurrency limit
+--
 -- constant: STATE_READY = 0
 -- constant: STATE_RESCUED = 1
 -- constant: STATE_DELAYED = 2
@@ -48,10 +50,12 @@
 -- the server accepts no writes.
 -- constant: CONTROL_READ_ONLY = -1
 
--- Queries that read many of the coordinator's values or journal entries omit data above this size.
+-- Queries that read many stored values or job events at once omit any data above this size.
 -- constant: MAX_INLINE_BYTES = 4096
 
 -- constant: MAX_BIGINT = 9223372036854775807
+
+-- ---- the server ---------------------------------------------------------------------------------
 
 -- fragment: now
 -- The server's clock in milliseconds, whatever the session's time zone is.
@@ -64,6 +68,8 @@
 -- versions.
 (CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)
 
+-- ---- queue capacity -----------------------------------------------------------------------------
+
 -- fragment: capacity_version
 -- A number that changes whenever the capacity (maximum size) of any queue changes. It is kept in
 -- the row with the empty name.
@@ -73,6 +79,8 @@ IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 -- The dead jobs of a queue that were cancelled. They occupy no capacity.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue = {name} AND category = {CATEGORY_CANCELLED})
+
+-- ---- workers ------------------------------------------------------------------------------------
 
 -- fragment: lease_expiry(worker)
 -- When the worker's jobs may be rescued. After the server starts, every worker gets a full lease
@@ -84,6 +92,8 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 -- turn that into a scan of all jobs.
 ((SELECT 1 FROM jobqueue_job r FORCE INDEX (jobqueue_job_state)
   WHERE r.state_or_worker = {worker}.worker LIMIT 1) IS NOT NULL)
+
+-- ---- a job's state ------------------------------------------------------------------------------
 
 -- fragment: unreserved_state
 -- Maps the stored state of the job j to the state that the API reports. It is for jobs that no live
@@ -121,6 +131,8 @@ WHERE queue = :queue AND category = {CATEGORY_RETRY} AND died_at = 0 AND awaited
   WHERE o.queue = {job}.queue AND o.unique_key = {job}.unique_key AND o.key_state = {KEY_OWNER}
 ) IS NOT NULL)
 
+-- ---- a job's counters ---------------------------------------------------------------------------
+
 -- fragment: increment(column)
 -- Adds 1, but stops at the largest BIGINT, because an overflow in one corrupt row would fail the
 -- statement for the whole batch.
@@ -132,9 +144,12 @@ deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed
 enqueued_at, deadline_base, suspensions
 
 -- fragment: reset_counters
+-- The assignments that let a job start over, as if it had never been tried.
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
 snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, rescued = 0, cancel = 0,
 awaited = NULL, category = {CATEGORY_OTHER}
+
+-- ---- finding and locking jobs -------------------------------------------------------------------
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked, which have an empty block_key. The index
@@ -152,6 +167,12 @@ queue = {queue} AND block_key = X''
 -- scan looks up the row of each such entry, whereas a plain scan skips hundreds of them per page.
 (SELECT {condition} FROM jobqueue_job latest FORCE INDEX (PRIMARY)
  WHERE latest.seq = candidate.seq FOR UPDATE SKIP LOCKED)
+
+-- ---- jobs under limits --------------------------------------------------------------------------
+
+-- Rate and concurrency limits apply to groups of jobs, such as those of one tenant. A job with a
+-- group is blocked until the coordinator, the code that applies limits, "admits" it, which makes it
+-- ready. The column `admission` is then nonzero.
 
 -- fragment: group_without_suffix
 -- The group with which the job was pushed. If a limit applies to only some jobs of a group, the
@@ -178,11 +199,16 @@ block_key BETWEEN {name} AND CONCAT({name}, X'00')
 -- UPDATE, it must follow the assignment to state_or_worker, because MySQL assigns from left to
 -- right. If the job has a group, the caller must also write a journal entry (journal.c).
 --
--- `rank` is the delivery order: 2 * (9 - priority), plus 1 unless the job was admitted. Setting the
--- lowest bit takes away an admitted job's precedence within its priority.
+-- Jobs are delivered in ascending order of `rank`, which is 2 * (9 - priority), plus 1 unless the
+-- job was admitted. At priority 0, an admitted job (18) thus precedes the others (19). `rank` | 1
+-- takes that precedence away.
 due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), due_state = {STATE_DELAYED},
 block_key = {new_block_key},
 admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission), `rank` = `rank` | 1
+
+-- ---- the journal --------------------------------------------------------------------------------
+
+-- The journal is a table of events, from which the coordinator learns of changes to jobs.
 
 -- fragment: journal_columns
 -- The columns that jobq__mysql_read_journal_job() reads. `journaled` means that the job's end must
@@ -193,6 +219,8 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 -- Whether the queue has unprocessed job events.
 ((SELECT 1 FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
   WHERE entry.queue = {queue} LIMIT 1) IS NOT NULL)
+
+-- ---- updating jobs ------------------------------------------------------------------------------
 
 -- fragment: of_this_job(list)
 -- The element of a list that has the same position as the job has in :seqs. It lets one UPDATE give
@@ -209,6 +237,8 @@ category = IF(reason = {REASON_CANCELLED}, {CATEGORY_CANCELLED}, {CATEGORY_OTHER
 died_at = {now}, due = {now},
 due_state = IF(reason = {REASON_CANCELLED}, {DUE_CANCELLED}, {STATE_DEAD}),
 keep_until = IF(:retention > 0, {now} + :retention, NULL)
+
+-- ---- deleting jobs and their attachments --------------------------------------------------------
 
 -- fragment: last_boundary
 -- Attachments are named values that are stored with a job, such as the results of its steps. When
@@ -233,6 +263,8 @@ DELETE FROM jobqueue_attachment WHERE job = v_seq AND name = {last_boundary}
 -- Deletes the jobs `j` with their attachments. The join locks each job before its attachments.
 DELETE j, a FROM jobqueue_job j FORCE INDEX (PRIMARY)
 LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY) ON j.has_attachments AND a.job = j.seq
+
+-- ---- queries ------------------------------------------------------------------------------------
 
 -- name: now
 SELECT {now};

@@ -1,17 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Data that only some jobs have, in two hashes per queue:
+-- Helpers for the data that a job gains after its push, such as an error or a cancel request.
 --
+-- A ready or reserved job is an entry in one of its queue's Redis streams. The entry holds the job
+-- and its "metadata", an encoded string of counters and flags (metadata.lua). Redis cannot change a
+-- stream entry, so later data goes into two hashes per queue:
+--
+--   hash       field            value
 --   :detail    'e' .. job id    the last error and the history up to it, compressed (details.c)
---              'h' .. job id    the later history
+--              'h' .. job id    the history (list of attempts) since then
 --              'r' .. job id    the result
 --   :delivery  location         the cancel request of a reserved job, or 0 if it was withdrawn
 --              'p' .. location  the progress of a reserved job
 --              's' .. location  set once a job that counts against a limit has started
 --
--- A location is "priority:entry id", the position of a job in the queue's streams. The history
--- lists a job's past attempts. The admission flags (JOBQ_ADMISSION_*) in a job's metadata say how
--- it counts against concurrency and rate limits, and are 0 if it does not.
+-- A location is "priority:entry id", the position of a job in the queue's streams.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -20,6 +23,7 @@
 local ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX, PROGRESS_PREFIX = 'e', 'h', 'r', 'p'
 local STARTED_PREFIX = 's'
 
+-- Returns the names of all fields that a job can have in :detail.
 local function detail_fields(id)
     return ERROR_PREFIX .. id, HISTORY_PREFIX .. id, RESULT_PREFIX .. id
 end
@@ -29,6 +33,7 @@ local function append_detail_fields(list, id)
     list[length + 1], list[length + 2], list[length + 3] = detail_fields(id)
 end
 
+-- Returns the names of all fields that a job can have in :delivery.
 local function delivery_fields(location)
     return location, PROGRESS_PREFIX .. location, STARTED_PREFIX .. location
 end
@@ -61,8 +66,9 @@ local function cancel_request(queue, location, encoded_meta)
     return tonumber(call('HGET', queue .. ':delivery', location) or cancel_of(encoded_meta))
 end
 
--- Returns the metadata of a stream entry with its current admission flags. An entry cannot be
--- changed, so JOBQ_ADMISSION_STARTED is stored separately.
+-- Returns an entry's metadata, updated with whether the job has started. That matters only for a
+-- job that counts against a concurrency or rate limit. Such a job has nonzero "admission" flags, to
+-- which this adds JOBQ_ADMISSION_STARTED if :delivery records a start.
 local function current_meta(queue, location, encoded_meta)
     local admission = admission_of(encoded_meta)
     if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) and
@@ -72,9 +78,12 @@ local function current_meta(queue, location, encoded_meta)
     return encoded_meta
 end
 
--- Returns the metadata of a redelivered entry. A job's first stream entry has no metadata and
--- cannot be changed. If an error or history was stored for such a job during an earlier delivery,
--- this builds metadata with `has_detail` set, so that completing the job also deletes them.
+-- Like current_meta(), for an entry that may have been delivered before, for example to a worker
+-- that then died.
+--
+-- A newly pushed job has the metadata '', which implies that it has nothing in :detail. The earlier
+-- delivery may have left an error or history there, however. This then builds metadata with
+-- `has_detail` set, so that completing the job also deletes those fields.
 local function redelivery_meta(queue, priority, entry_id, job, encoded_meta)
     if encoded_meta == '' then
         local id = id_and_key(job, priority, entry_id)
