@@ -301,7 +301,7 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
 
     if (!queue)
         return;
-    activity->now_ms = attempt->ended_at_ms;
+    activity->last_attempt_ms = attempt->ended_at_ms;
     queue->attempts_until_first_trim--;
     count_attempt(queue, attempt, is_done, is_failure);
     if (is_done) {
@@ -392,12 +392,12 @@ static void free_queue(jobq__queue_activity *queue)
 /* Discards the written entries. In a new period, also forgets the names and the unused queues. */
 static void reset_queues(jobq__activity *activity)
 {
-    const int64_t period = activity->now_ms / JOBQ__NAME_PERIOD_MS;
-    const bool is_new_period = activity->period != 0 && activity->period != period;
+    const int64_t period = activity->last_attempt_ms / JOBQ__NAME_PERIOD_MS;
+    const bool is_new_period = activity->flushed_period != 0 && activity->flushed_period != period;
     const int64_t unused_before_ms = jobq__clock_mono_ms() - MINUTE_MS;
     size_t kept = 0;
 
-    activity->period = period;
+    activity->flushed_period = period;
     for (size_t i = 0; i < activity->count; i++) {
         jobq__queue_activity *queue = activity->queues[i];
         /* No job ended in the whole period, and the worker has stopped sampling the backlog. */
@@ -431,12 +431,12 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
     rc = jobq__activity_write(store, &entries);
     for (size_t i = 0; i < activity->count && rc == 0; i++)
         if (activity->queues[i]->attempts_until_first_trim <= 0)
-            rc = trim_queue(activity->queues[i], store, activity->now_ms);
+            rc = trim_queue(activity->queues[i], store, activity->last_attempt_ms);
     /* Delete expired entries at the first flush of each period. Backlog sampling does so too, but a
      * process that ends within seconds takes no sample. */
-    if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
+    if (rc == 0 && activity->flushed_period != activity->last_attempt_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(expiring_kinds) && rc == 0; i++)
-            rc = delete_expired(store, expiring_kinds[i], activity->now_ms);
+            rc = delete_expired(store, expiring_kinds[i], activity->last_attempt_ms);
     reset_queues(activity);
     return rc;
 }

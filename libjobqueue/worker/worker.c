@@ -695,7 +695,7 @@ int jobq_worker_stop_signal(const jobq_worker *worker)
 bool jobq_worker_is_replaced(const jobq_worker *worker)
 {
     return worker->shared.control_block &&
-           atomic_load(&worker->shared.control_block->is_being_replaced);
+           atomic_load(&worker->shared.control_block->handover_begun);
 }
 
 const char *jobq_worker_name(const jobq_worker *worker)

@@ -1,29 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
  * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running. The
- * work has up to four phases:
+ * work has up to four phases, which continue_removal, near the end, runs in order:
  *
- * 1. PHASE_PASSES. A "pass" scans the selected states once, and changes the matching jobs in
+ * 1. PHASE_MAIN. A "pass" scans the selected states once, and changes the matching jobs in
  *    batches. It misses a job that moves to a place that it has already read, so passes repeat
  *    until they find nothing. Jobs that were pushed later do not match, so the set only shrinks.
- * 2. PHASE_LATE_MEMBERS. In the chain A, B, the job B is in no queue until A has ended, so passes
- *    cannot reach it. After phase 1, such jobs are looked up and reported as skipped. If nothing
- *    was skipped, the passes run again, in case B was enqueued just before that lookup.
+ * 2. PHASE_RECHECK. In the chain A, B, the job B is in no queue until A has ended, so passes
+ *    cannot reach it. Such "future members" are looked up after phase 1, and reported as skipped.
+ *    If nothing was skipped, the passes run again, in case B was enqueued just before that lookup.
  * 3. PHASE_DONE_JOBS. Done jobs do not move, so one scan deletes them.
  * 4. PHASE_SUMMARIES deletes the matching "summaries", the entries in the history of done jobs.
  *
+ * In a pass, visit_job decides what happens to each job, remove_job adds the job to a batch, and
+ * flush_batch sends that to the store. pass_counts explains why some jobs cannot be changed at
+ * once.
+ *
  * When a call has used up its time budget, it saves its progress in a cursor for the next call.
- *
- * Some jobs cannot be changed at once:
- *
- * - A "held" job is briefly out of reach: a worker has prefetched it, or a transaction has locked
- *   it. The passes continue until the job is available again, has ended, or is reported as running.
- *   A worker takes up to two seconds to report that.
- * - A running job cannot be deleted. Cancelling it stores a request, which is soft (the handler is
- *   asked to stop) or hard (it is forced to).
- * - A job with "pending undos" has run steps that may need to be compensated, as in a saga. It is
- *   not deleted, and cancelling it makes a worker run the undos. Steps are stored as a job's
- *   "attachments", so a job without attachments has neither undos nor child jobs.
  */
 #include "api/admin/remove.h"
 
@@ -49,28 +42,37 @@
 #include "util/str.h"
 
 enum {
-    MAX_WAIT_MS = 5000, /* for held jobs, since the last pass that changed a job */
+    MAX_WAIT_MS = 5000, /* for jobs that are out of reach, since a pass last changed a job */
     POLL_MS = 100,
     MAX_PASSES = 1000, /* reached only if someone keeps retrying the cancelled jobs */
-    /* A job that keeps moving can escape several passes. While there are workers, the action ends
-     * after this many passes in a row have found nothing, or once those have taken EMPTY_MS. */
-    EMPTY_PASSES = 8,
-    EMPTY_MS = 1000,
+    /* A job that keeps moving can escape several passes. While there are workers, passes that find
+     * nothing are therefore repeated, up to this number in a row or this total duration. */
+    MAX_EMPTY_PASSES = 8,
+    MAX_EMPTY_PASSES_MS = 1000,
     BATCH_BYTES = 4 << 20, /* of payloads, which a store may have to copy */
     MAX_DONE_IDS = 100000  /* bounds the memory for the ids whose summaries must be deleted */
 };
 enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
-enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS, PHASE_SUMMARIES };
+enum { PHASE_MAIN, PHASE_RECHECK, PHASE_DONE_JOBS, PHASE_SUMMARIES };
 /* Scans and phases return 0 when they are complete, this value, or a negative error code. */
 enum { OUT_OF_TIME = 1 };
 
 /* The matching jobs of the current pass. */
 typedef struct {
-    int64_t changed;    /* cancelled or deleted */
-    int64_t held;       /* waited for, and reported as skipped if the wait times out */
-    int64_t may_return; /* reserved and waited for, but never reported as skipped */
-    int64_t running;    /* selected, but not changed because they are running */
-    int64_t with_undos; /* not deleted because they have pending undos */
+    int64_t changed; /* cancelled or deleted */
+    /* Briefly out of reach, because a worker has prefetched the job or a transaction has locked it.
+     * The passes continue until it is available again, has ended, or is reported as running, which
+     * takes a worker up to two seconds. If the wait times out, the job is reported as skipped. */
+    int64_t held;
+    /* Reserved, and probably needing nothing more, for example because the job has a cancel request
+     * already. The passes wait in case it returns to its queue, but it is not reported as
+     * skipped. */
+    int64_t may_return;
+    /* Not deleted, because the job is running. */
+    int64_t running;
+    /* Not deleted, because the job has "pending undos": it has run steps, such as charging a card,
+     * that may need to be compensated, as in a saga. Cancelling it makes a worker run the undos. */
+    int64_t with_undos;
 } pass_counts;
 
 /* The jobs that the next store call will cancel or delete. */
@@ -84,14 +86,15 @@ typedef struct {
 } job_batch;
 
 typedef struct {
-    jobq__action_run *run;
-    bool cancels;          /* false: it deletes */
+    jobq__action_run *run; /* the request, its filter and its results */
+    bool is_cancel;        /* false: it deletes */
     bool selects_reserved; /* the filter includes the state "reserved" */
     job_batch batch;
     jobq_workers *workers; /* read once per pass, when first needed */
-    char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE]; /* examples from this pass, or "" */
-    char with_undos_id[JOBQ_ID_SIZE];                     /* likewise */
-    int64_t clock_ms; /* when waited_ms and empty_ms were last updated (monotonic) */
+    /* For the messages about skipped jobs: one example of each kind from this pass, or "". */
+    char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE];
+    char with_undos_id[JOBQ_ID_SIZE];
+    int64_t measured_at_ms; /* when waited_ms and empty_ms were last updated (monotonic) */
 
     /* The deleted done jobs whose summaries remain, as an array of strings. */
     jobq__buf done_ids;
@@ -103,7 +106,7 @@ typedef struct {
     int64_t empty_passes, empty_ms; /* the latest passes that found nothing, and their duration */
     int64_t waited_ms;              /* for held jobs */
     pass_counts found;
-    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* within the current scan, or "" */
+    char scan_cursor[JOBQ_SCAN_CURSOR_SIZE]; /* within the current scan, or "" */
 } removal_state;
 
 static bool is_dry_run(const removal_state *removal)
@@ -111,7 +114,7 @@ static bool is_dry_run(const removal_state *removal)
     return removal->run->action->dry_run;
 }
 
-/* ---- batches --------------------------------------------------------------------------------- */
+/* ---- sending a batch to the store ------------------------------------------------------------ */
 
 /* Makes the flows (chains, batches and graphs) of these queues react to the cancellations, for
  * example by cancelling child jobs, and empties the list. Workers normally do this, but the queues
@@ -188,7 +191,7 @@ static int flush_batch(removal_state *removal)
     if (affected == 0)
         return 0;
     if (!is_dry_run(removal))
-        affected = removal->cancels ? cancel_batch(removal) : delete_batch(removal);
+        affected = removal->is_cancel ? cancel_batch(removal) : delete_batch(removal);
     removal->batch.count = removal->batch.bytes = 0;
     jobq__arena_reset(&removal->batch.arena);
     if (affected < 0)
@@ -197,15 +200,19 @@ static int flush_batch(removal_state *removal)
     return jobq__action_add_affected(removal->run, affected);
 }
 
-/* Whether this action would ask the job to stop, but it already has a request at least as
- * strong. */
+/* ---- adding a job to the batch --------------------------------------------------------------- */
+
+/* A reserved job is cancelled by storing a request for its worker. The request is soft (the handler
+ * is asked to stop) or hard (it is forced to). Returns whether this action would make such a
+ * request, but the job already has one that is at least as strong. */
 static bool has_cancel_request(const removal_state *removal, const jobq_record *job)
 {
-    return removal->cancels && removal->selects_reserved &&
+    return removal->is_cancel && removal->selects_reserved &&
            job->cancel >= (removal->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
 }
 
-/* Cancels the jobs that this job has started and waits for. Returns whether there were any. */
+/* Cancels the jobs that this job has started and waits for. Returns whether there were any. A job's
+ * steps are stored as its "attachments", so a job without those has neither children nor undos. */
 static bool cancel_children(const removal_state *removal, const jobq_record *job)
 {
     const jobq__cancelled_job parent = jobq__cancelled_job_of(job);
@@ -272,9 +279,10 @@ static int append_id(removal_state *removal, const jobq_record *job)
     return 0;
 }
 
-/* A job without attachments may store a step between the scan and its cancellation. It is therefore
- * cancelled with `skip_with_attachments`, which would leave it to the next pass. That flag must be
- * the same throughout a store call, so a batch cannot mix jobs with and without attachments. */
+/* A job that had no attachments at the scan may since have run a step that needs an undo. It is
+ * therefore cancelled with `skip_with_attachments`, which would leave it to the next pass. That
+ * flag must be the same throughout a store call, so a batch cannot mix jobs with and without
+ * attachments. */
 static bool can_join_batch(const job_batch *batch, const jobq_record *job)
 {
     const bool needs_flag = !job->has_attachments;
@@ -288,7 +296,7 @@ static int cancel_job(removal_state *removal, const jobq_record *job)
 {
     const bool is_in_flow = job->journaled;
     /* A job with steps that may run at any moment could gain an undo while the batch fills. */
-    const bool is_urgent = job->has_attachments && job->state != JOBQ_DELAYED;
+    const bool must_flush_now = job->has_attachments && job->state != JOBQ_DELAYED;
     bool has_children, needs_batch;
     int rc = can_join_batch(&removal->batch, job) ? 0 : flush_batch(removal);
 
@@ -308,7 +316,7 @@ static int cancel_job(removal_state *removal, const jobq_record *job)
     if (rc < 0 || !needs_batch)
         return rc;
     rc = append_id(removal, job);
-    return rc == 0 && is_urgent ? flush_batch(removal) : rc;
+    return rc == 0 && must_flush_now ? flush_batch(removal) : rc;
 }
 
 /* Cancels or deletes the job, at the latest when the batch is flushed. A dry run only counts it. */
@@ -317,17 +325,19 @@ static int remove_job(removal_state *removal, const jobq_record *job)
     for (size_t i = 0; i < removal->batch.count; i++) /* a job that moves can be listed twice */
         if (strcmp(removal->batch.ids[i], job->id.p) == 0)
             return 0;
-    if (removal->cancels && !is_dry_run(removal))
+    if (removal->is_cancel && !is_dry_run(removal))
         return cancel_job(removal, job);
     return append_id(removal, job);
 }
+
+/* ---- scanning -------------------------------------------------------------------------------- */
 
 /* Calls `visit` for the matching jobs in `states`, from the saved cursor on, and flushes the
  * batch. */
 static int scan_states(removal_state *removal, unsigned states,
                        int (*visit)(void *, const jobq_info *))
 {
-    const bool will_cancel = removal->cancels && !is_dry_run(removal);
+    const bool will_cancel = removal->is_cancel && !is_dry_run(removal);
     jobq__selection selection = removal->run->selection;
     int rc;
 
@@ -337,12 +347,12 @@ static int scan_states(removal_state *removal, unsigned states,
         !(selection.includes_late_members || selection.selects || will_cancel);
     /* A dry run counts the summaries here, because it has no PHASE_SUMMARIES. */
     selection.omits_summaries = !is_dry_run(removal);
-    rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->cursor, visit,
-                           removal);
+    rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->scan_cursor,
+                           visit, removal);
     rc = rc < 0 ? rc : flush_batch(removal);
     if (rc < 0)
         return rc;
-    return *removal->cursor ? OUT_OF_TIME : 0;
+    return *removal->scan_cursor ? OUT_OF_TIME : 0;
 }
 
 /* ---- reserved jobs --------------------------------------------------------------------------- */
@@ -368,11 +378,11 @@ static bool may_run_unlisted_jobs(const jobq_worker_info *worker)
  * passes wait for it. */
 static int visit_reserved(removal_state *removal, const jobq_record *job)
 {
-    const bool must_delete = !removal->cancels && removal->selects_reserved;
+    const bool must_delete = !removal->is_cancel && removal->selects_reserved;
     const jobq_worker_info *worker;
     int rc;
 
-    if (removal->cancels && removal->selects_reserved && !has_cancel_request(removal, job))
+    if (removal->is_cancel && removal->selects_reserved && !has_cancel_request(removal, job))
         return remove_job(removal, job);
     /* A dry run does not wait. Neither does an action that selects only reserved jobs, because a
      * job that returned to its queue would no longer match. */
@@ -401,7 +411,7 @@ static int visit_reserved(removal_state *removal, const jobq_record *job)
     return 0;
 }
 
-/* ---- passes ---------------------------------------------------------------------------------- */
+/* ---- deciding what happens to a job ---------------------------------------------------------- */
 
 /* Deletes a job during an erasure (the removal of a person's data), and tells its framework, which
  * has its own records of it. The job is not batched, because the framework must not be told if a
@@ -449,6 +459,7 @@ static int repeat_wake_up(removal_state *removal, const jobq_record *job)
     return cancel_by_undoing(removal, job, &ignored);
 }
 
+/* Called for each matching job of a pass or dry run. */
 static int visit_job(void *context, const jobq_info *job)
 {
     removal_state *removal = context;
@@ -456,7 +467,7 @@ static int visit_job(void *context, const jobq_info *job)
         removal->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT;
 
     /* A job that is running its undos ends after them, so it is not cancelled again. */
-    if (removal->cancels && !escalates_to_hard) {
+    if (removal->is_cancel && !escalates_to_hard) {
         const int rc = jobq__job_is_being_undone(removal->run->queue->store, job->record);
 
         if (rc < 0)
@@ -466,12 +477,14 @@ static int visit_job(void *context, const jobq_info *job)
     }
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(removal, job->record);
-    if (!removal->cancels && is_dry_run(removal))
+    if (!removal->is_cancel && is_dry_run(removal))
         return preview_deletion(removal, job->record);
     if (removal->run->is_erasure && jobq__eraser_needs_notice(removal->run, job))
         return delete_and_notify(removal, job);
     return remove_job(removal, job->record);
 }
+
+/* ---- reporting skipped jobs ------------------------------------------------------------------ */
 
 static void report_skipped(removal_state *removal, int64_t count, const char *reason)
 {
@@ -507,13 +520,15 @@ static void report_undeletable(removal_state *removal)
         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
 }
 
+/* ---- repeating passes (phases 1 and 2) ------------------------------------------------------- */
+
 static void add_elapsed_time(removal_state *removal)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    removal->waited_ms += now_ms - removal->clock_ms;
-    removal->empty_ms += now_ms - removal->clock_ms;
-    removal->clock_ms = now_ms;
+    removal->waited_ms += now_ms - removal->measured_at_ms;
+    removal->empty_ms += now_ms - removal->measured_at_ms;
+    removal->measured_at_ms = now_ms;
 }
 
 /* Counts a pass that found nothing. Another is needed only if workers could have moved a job past
@@ -527,7 +542,8 @@ static int finish_empty_pass(removal_state *removal, bool *repeat_out)
         return rc;
     if (jobq_workers_count(removal->workers) > 0) {
         removal->empty_passes++;
-        *repeat_out = removal->empty_passes < EMPTY_PASSES && removal->empty_ms < EMPTY_MS;
+        *repeat_out =
+            removal->empty_passes < MAX_EMPTY_PASSES && removal->empty_ms < MAX_EMPTY_PASSES_MS;
     }
     return 0;
 }
@@ -539,7 +555,7 @@ static bool wait_for_held_jobs(removal_state *removal)
         return false;
     jobq__fd_wait(/* only sleep */ -1, POLL_MS);
     removal->waited_ms += POLL_MS;
-    removal->clock_ms = jobq__clock_mono_ms();
+    removal->measured_at_ms = jobq__clock_mono_ms();
     return true;
 }
 
@@ -621,7 +637,7 @@ static int run_passes(removal_state *removal)
     return rc;
 }
 
-/* ---- done jobs ------------------------------------------------------------------------------- */
+/* ---- done jobs (phases 3 and 4) -------------------------------------------------------------- */
 
 static int compare_strings(const void *a, const void *b)
 {
@@ -735,18 +751,18 @@ static bool concerns_future_members(const removal_state *removal)
     const jobq__selection *selection = &removal->run->selection;
 
     return (selection->states & JOBQ__ANY_WAITING) == JOBQ__ANY_WAITING &&
-           (removal->cancels || jobq__filter_tests_jobs(&selection->filter));
+           (removal->is_cancel || jobq__filter_tests_jobs(&selection->filter));
 }
 
 /* Reports the matching members that are not enqueued yet as skipped. If nothing was skipped but a
- * chain or graph is running, this begins PHASE_LATE_MEMBERS. */
+ * chain or graph is running, this begins PHASE_RECHECK. */
 static int end_first_phase(removal_state *removal)
 {
     bool has_flows;
     const int rc = jobq__skip_future_members(removal->run, &has_flows);
 
     if (has_flows && removal->run->action->skipped == 0) {
-        removal->phase = PHASE_LATE_MEMBERS;
+        removal->phase = PHASE_RECHECK;
         removal->empty_passes = removal->empty_ms = removal->waited_ms = 0;
         reset_pass(removal);
     }
@@ -770,12 +786,12 @@ static int continue_removal(removal_state *removal)
 
     /* Let a member match even if its flow enqueues it after the action has begun. */
     removal->run->selection.includes_late_members = concerns_future_members(removal);
-    if (removal->phase == PHASE_PASSES) {
+    if (removal->phase == PHASE_MAIN) {
         rc = run_passes(removal);
         if (rc == 0 && concerns_future_members(removal))
             rc = end_first_phase(removal);
     }
-    if (rc == 0 && removal->phase == PHASE_LATE_MEMBERS)
+    if (rc == 0 && removal->phase == PHASE_RECHECK)
         rc = run_passes(removal);
     return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(removal) : rc;
 }
@@ -795,12 +811,12 @@ static int continue_at_cursor(removal_state *removal)
                                  &removal->found.with_undos,
                                  &removal->summaries_before_ms};
     int rc = jobq__action_restore_cursor(removal->run, position, JOBQ_ARRAY_LENGTH(position),
-                                         removal->cursor);
+                                         removal->scan_cursor);
 
     rc = rc < 0 ? rc : continue_removal(removal);
     if (rc == OUT_OF_TIME)
         jobq__action_save_cursor(removal->run, position, JOBQ_ARRAY_LENGTH(position),
-                                 removal->cursor);
+                                 removal->scan_cursor);
     return rc < 0 ? rc : 0;
 }
 
@@ -812,9 +828,9 @@ int jobq__remove_matches(jobq__action_run *run)
     if (!removal)
         return jobq__error_nomem();
     removal->run = run;
-    removal->cancels = run->action->kind == JOBQ_ACTION_CANCEL;
+    removal->is_cancel = run->action->kind == JOBQ_ACTION_CANCEL;
     removal->selects_reserved = run->selection.states & JOBQ__ONLY_RESERVED;
-    removal->clock_ms = jobq__clock_mono_ms();
+    removal->measured_at_ms = jobq__clock_mono_ms();
     rc = continue_at_cursor(removal);
     jobq_workers_free(removal->workers);
     jobq__buf_free(&removal->batch.flow_queues);

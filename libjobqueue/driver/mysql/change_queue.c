@@ -13,7 +13,14 @@
 #include "driver/mysql/sql/queries/control.sql.inc"
 
 /* The columns of SQL_JOBS_TO_CHANGE_GET. */
-enum { INDEX, RESULT, SEQ, HAS_ATTACHMENTS, FENCE, FIRST_JOURNAL_COLUMN };
+enum {
+    ID_INDEX,            /* the job's position in change->ids */
+    RESULT,              /* 0, or an error code if its unique key prevents the move */
+    SEQ,                 /* the primary key */
+    HAS_ATTACHMENTS,     /* whether it has saved progress, which is in another table */
+    FENCE,               /* how often it has been delivered to a worker */
+    FIRST_JOURNAL_COLUMN /* the remaining columns are for its journal entry */
+};
 
 /* Moves the job in `row`, which is change->ids[i], and sets its result. Each job needs its own
  * UPDATE, which fails if the job's unique key is taken in the target. */
@@ -25,13 +32,14 @@ static int move_job(mysql_store *store, const jobq_queue_change *change, const j
     mysql_journal_job job;
     int rc;
 
-    /* Attachments hold the progress that a job has saved, and the fence counts its deliveries. If
-     * such a job has run since the caller examined it, it stays and is reported as not found. */
+    /* The caller has checked that the job's saved progress allows a move. If the job has run since
+     * then, that check is out of date, so the job stays and is reported as not found. */
     if (has_attachments && row->integer(row, FENCE) > change->fences[i])
         return 0;
     change->results[i] = (int)row->integer(row, RESULT);
     if (change->results[i] != 0 || change->dry_run)
         return 0;
+
     rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
     if (rc < 0)
         return rc;
@@ -52,8 +60,8 @@ static int move_job(mysql_store *store, const jobq_queue_change *change, const j
     return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, ARGS(seq, target));
 }
 
-/* Adds the moved jobs to the target's size estimate (capacity.c), and reports those that now wait
- * for its limits in its journal. */
+/* If the target has a capacity, adds the moved jobs to its size estimate (capacity.c). Then writes
+ * journal entries for the jobs that must now wait for one of the target's limits. */
 static int report_to_target(mysql_store *store, const jobq_queue_change *change)
 {
     mysql_quota quota = {.queue = change->target};
@@ -66,6 +74,7 @@ static int report_to_target(mysql_store *store, const jobq_queue_change *change)
             ids[quota.added++] = change->ids[i];
     if (quota.added == 0 || change->dry_run)
         return 0;
+
     rc = jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(change->target)),
                                  &capacity, 1);
     if (capacity > 0)
@@ -100,7 +109,7 @@ static int move_jobs(mysql_store *store, void *context)
                                  int_arg(change->dead)),
                             &rows);
     while (rc == 0 && rows->next(rows)) {
-        const size_t i = (size_t)rows->integer(rows, INDEX);
+        const size_t i = (size_t)rows->integer(rows, ID_INDEX);
 
         if (i >= change->count)
             return jobq__mysql_missing_result_error();
@@ -111,6 +120,7 @@ static int move_jobs(mysql_store *store, void *context)
 
 int jobq__mysql_change_queue(void *handle, jobq_queue_change *change)
 {
+    /* With MYSQL_REPORT_UNKNOWN, a lost reply to the commit results in JOBQ_EUNKNOWN. */
     const int flags = change->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
     return jobq__mysql_run_operation(handle, flags, move_jobs, change);

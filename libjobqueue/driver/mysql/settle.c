@@ -53,7 +53,9 @@ static int compare_tokens(const void *a, const void *b)
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
 
-/* A plain settlement needs no data of its own, so one statement can apply it to many jobs. */
+/* A plain settlement only deletes or requeues its job, so one statement can apply it to many jobs.
+ * It does not keep the finished job (keep_ms), push a `failed` callback (failure_hook), write to
+ * the journal, or store an error or history entry. */
 static bool is_plain(const jobq_settlement *settlement)
 {
     if (settlement->keep_ms > 0 || settlement->failure_hook)
@@ -63,8 +65,9 @@ static bool is_plain(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_REQUEUE && !settlement->error.p && !settlement->history.p;
 }
 
-/* Returns the index after the run of consecutive seqs and nonces that starts at `first`. Jobs that
- * were reserved together have the nonce base + seq, so one condition can check a whole run. */
+/* Returns the index after the range of consecutive seqs and nonces that starts at `first`. Jobs
+ * that were reserved together get the nonce `base + seq`, with the same random base. For example,
+ * the seqs 7, 8, 9 have the nonces 507, 508, 509, so `nonce = 500 + seq` checks all three. */
 static size_t range_end(const bulk_jobs *bulk, size_t first)
 {
     size_t end = first + 1;
@@ -86,6 +89,7 @@ static bool has_few_ranges(const bulk_jobs *bulk)
     return ranges <= 1 + bulk->count / MIN_JOBS_PER_RANGE;
 }
 
+/* Deletes completed jobs, with one statement for each range. */
 static int complete_ranges(mysql_store *store, const bulk_jobs *bulk)
 {
     const int64_t *seqs = bulk->seqs;
@@ -131,8 +135,8 @@ static void accept_plain_settlements(jobq_exchange *exchange, int op, bulk_jobs 
 /* Deletes the jobs if `op` is JOBQ_OP_DONE, and otherwise requeues them. */
 static int execute_bulk(mysql_store *store, int op, const bulk_jobs *bulk)
 {
-    /* With no_wait, a locked row must fail the statement at once. MariaDB (supports_compound) has a
-     * lock timeout of 0 for this purpose, but MySQL needs a NOWAIT clause. */
+    /* exchange.c sets no_wait if a locked row must fail the statement at once. MariaDB, recognized
+     * by supports_compound, then uses a lock timeout of 0. MySQL needs a NOWAIT clause. */
     const bool needs_nowait_clause = store->no_wait && !store->supports_compound;
     const char *sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST;
     int rc;
@@ -168,7 +172,7 @@ static int settle_in_bulk(mysql_store *store, jobq_exchange *exchange, int64_t w
     return execute_bulk(store, JOBQ_OP_REQUEUE, &bulk);
 }
 
-/* ---- second pass: one by one ----------------------------------------------------------------- */
+/* ---- second pass: locking the jobs ----------------------------------------------------------- */
 
 /* A job's row, which this transaction has locked. */
 typedef struct {
@@ -236,6 +240,7 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool include_plain
             seqs[count++] = jobq__sql_token_seq(batch->exchange->settle[i].token);
     if (count == 0)
         return 0;
+
     rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(seqs, count)), &rows);
     while (rc == 0 && rows->next(rows)) {
         locked_job *job = &batch->jobs[batch->job_count++];
@@ -255,9 +260,11 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool include_plain
     return rc;
 }
 
-/* Returns the delay of a RETRY. With settlement->awaits, the delay is the timeout of a wait, and is
- * dropped if the awaited event has happened already. A job with a cancel request has no delay
- * either, so that it is cancelled promptly. */
+/* ---- second pass: statements that several jobs share ----------------------------------------- */
+
+/* Returns the delay of a RETRY. A handler that waits for a signal or child job is also settled as a
+ * RETRY, with `awaits` set and its timeout as the delay. If the event has happened in the meantime,
+ * the job runs again at once. So does a job with a cancel request, to be cancelled promptly. */
 static int64_t retry_delay(const jobq_settlement *settlement, const locked_job *job)
 {
     const bool wait_has_ended = settlement->awaits && !job->is_awaiting;
@@ -273,8 +280,8 @@ static bool has_per_job_data(const jobq_settlement *settlement)
     return settlement->op != JOBQ_OP_STARTED && settlement->op != JOBQ_OP_BLOCK;
 }
 
-/* Returns the SQL for a settlement. Equal statements have the same address. */
-static const char *shared_statement(const jobq_settlement *settlement)
+/* Returns the SQL for a settlement. can_share() compares the results by their address. */
+static const char *sql_for_settlement(const jobq_settlement *settlement)
 {
     static const char delete_sql[] = SQL_JOBS_DELETE;
     static const char *const queries[] = {
@@ -295,7 +302,7 @@ static int execute_shared(mysql_store *store, const settle_batch *batch)
     const jobq_counters *counters = &settlement->counters;
     const size_t count = batch->shared.count, data_count = has_per_job_data(settlement) ? count : 0;
     const mysql_call call = {
-        .sql = shared_statement(settlement),
+        .sql = sql_for_settlement(settlement),
         .args =
             ARGS(int_list_arg(batch->shared.seqs, count), bytes_arg(settlement->group),
                  bytes_list_arg(batch->shared.results, data_count),
@@ -328,7 +335,7 @@ static int flush_shared_statement(mysql_store *store, settle_batch *batch)
  * jobs. */
 static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
 {
-    if (shared_statement(a) != shared_statement(b))
+    if (sql_for_settlement(a) != sql_for_settlement(b))
         return false;
     if (!has_per_job_data(a))
         return a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group);
@@ -353,6 +360,7 @@ static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
         rc = flush_shared_statement(store, batch);
     if (rc < 0)
         return rc;
+
     index = batch->shared.count++;
     batch->shared.last = settlement;
     batch->shared.seqs[index] = job->seq;
@@ -364,6 +372,8 @@ static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
     batch->shared.delays[index] = retry_delay(settlement, job);
     return is_large || index + 1 == MAX_JOBS_WITH_DATA ? flush_shared_statement(store, batch) : 0;
 }
+
+/* ---- second pass: changing a job's row ------------------------------------------------------- */
 
 static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
 {
@@ -418,8 +428,11 @@ static int write_settlement(mysql_store *store, settle_batch *batch,
     return rc;
 }
 
-/* Returns the journal entry for a settlement. A job's admission flags are nonzero while it counts
- * against a limit. DONE and DEAD leave new_admission at 0, which frees the job's slot. */
+/* ---- second pass: the journal ---------------------------------------------------------------- */
+
+/* Returns the journal entry for a settlement. A job that a limit has allowed to run has "admission"
+ * flags, which say that it occupies a slot of that limit. The entry has the job's new flags. DONE
+ * and DEAD leave those at 0, which frees the slot. */
 static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
                                             const locked_job *job, bool changes_group)
 {
@@ -464,7 +477,10 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *settle
                                    journal_entry_for(settlement, job, changes_group));
 }
 
-/* Passes the job's unique key to its successor, if the settlement releases the key. */
+/* ---- second pass: applying each settlement --------------------------------------------------- */
+
+/* If the settlement releases the job's unique key, passes the key to the job that waits for it, its
+ * successor. Lowers *next_due, the earliest time at which a job is due, to the successor's time. */
 static int pass_key_to_successor(mysql_store *store, settle_batch *batch,
                                  const jobq_settlement *settlement, locked_job *job,
                                  int64_t *next_due)
@@ -506,10 +522,12 @@ static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *
     if (!job || job->worker != batch->worker || !job->is_reserved ||
         job->nonce != jobq__sql_token_nonce(settlement->token))
         return 0;
+
     /* A journal entry holds both the result and the header. */
     max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - (int64_t)job->journal.header.n;
     if ((int64_t)settlement->stored_result.n > max_bytes)
         return fail_too_large("result", settlement->stored_result.n, max_bytes);
+
     settlement->result = 0;
     journal_settlement(store, settlement, job);
     rc = write_settlement(store, batch, settlement, job);
@@ -547,6 +565,8 @@ static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool inclu
     return rc == 0 && any_rejected && any_in_bulk ? SETTLE_MISMATCH : rc;
 }
 
+/* ---- both passes ----------------------------------------------------------------------------- */
+
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
                        bool one_by_one)
 {
@@ -561,6 +581,7 @@ int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status
     batch.hooks = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(jobq_push));
     if (!batch.jobs || !batch.shared.seqs || !batch.hooks)
         return jobq__error_nomem();
+
     if (!one_by_one)
         rc = settle_in_bulk(store, exchange, batch.worker);
     return rc ? rc : settle_one_by_one(store, &batch, one_by_one, &status->next_due);

@@ -16,6 +16,8 @@
  * half of its inputs, and so on. If a single input still fails, it is set aside for a later retry
  * (txn/aside.h). If that fails too, all processes back off from the queue's rounds.
  *
+ * Start reading at jobq__coordinator_run_round, in the last section.
+ *
  * `params` (round.h) holds both the arguments and the results of a round. In the results, `added`
  * tells the worker that there may be new jobs to fetch, and `unfinished` asks for another round.
  */
@@ -53,10 +55,12 @@ typedef struct {
     jobq__inputs inputs;
     /* Of the current attempt: */
     jobq__round round;              /* what limits/, flows/ and schedules/ see */
-    jobq_kv_range next_groups;      /* the groups of jobs that limits/ serves next */
+    jobq_kv_range next_groups;      /* the groups, such as customers, whose turn is next */
     jobq__outbox outbox;            /* messages for other queues */
     const jobq__tick_result *ticks; /* what the schedules have pushed or skipped */
 } runner;
+
+/* ---- one attempt (steps 3 and 4) ------------------------------------------------------------- */
 
 /* The key that holds the error of the queue's last round, for `jobqueue doctor`. */
 static jobq_slice failure_key(jobq__txn *txn)
@@ -65,7 +69,7 @@ static jobq_slice failure_key(jobq__txn *txn)
 }
 
 /* Adds the keys that every round needs to the next read, which saves round trips. */
-static void prefetch(runner *self)
+static void prefetch_keys(runner *self)
 {
     jobq__txn_prefetch(&self->txn, failure_key(&self->txn));
     jobq__limits_prefetch(&self->round, &self->next_groups);
@@ -82,6 +86,7 @@ static void prefetch(runner *self)
 static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
     jobq_kv_commit *commit = &outbox->txn->commit;
+    /* `sender` is set if another queue's round has started this one to process its messages. */
     const bool is_local = !params->sender && jobq__outbox_is_empty(outbox);
     int rc;
 
@@ -115,6 +120,8 @@ static int attempt(runner *self, size_t count, const jobq__input *set_aside_reas
     /* A commit holds a limited number of writes. Limits go first, because they cannot leave any of
      * their writes for the next round. */
     jobq__limits_run(round, &self->next_groups);
+    /* This carries out the "deferred" pushes and signals, which applications have left in the
+     * journal from within their own database transactions (deferred.h). */
     params->added = jobq__deferred_run(round);
     params->added += jobq__flows_run(round, &self->outbox, params->warning, warning_size);
     jobq__outbox_store(&self->outbox);
@@ -124,12 +131,14 @@ static int attempt(runner *self, size_t count, const jobq__input *set_aside_reas
     return commit_round(&self->outbox, params);
 }
 
+/* ---- trying again with fewer inputs ---------------------------------------------------------- */
+
 static int roll_back_and_attempt(runner *self, size_t count, const jobq__input *set_aside_reason)
 {
     jobq__error_clear();
     jobq__outbox_free(&self->outbox);
     jobq__txn_rollback(&self->txn);
-    prefetch(self);
+    prefetch_keys(self);
     return attempt(self, count, set_aside_reason);
 }
 
@@ -163,9 +172,8 @@ static int run_attempts(runner *self)
     size_t count = self->inputs.count;
     int rc = attempt(self, count, /* set_aside_reason */ NULL);
 
-    /* Some inputs are "deferred" pushes and signals, which an application has made in its own
-     * transaction (deferred.h). JOBQ_EBUSY can mean that one of them must change a job whose row
-     * is locked. All deferred inputs are then left for a later round, to keep them in order. */
+    /* JOBQ_EBUSY can mean that a deferred push or signal must change a job whose row is locked. All
+     * deferred inputs are then left for a later round, to keep them in order. */
     if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
         self->params->found_locked_job = true;
         count = self->inputs.count;
@@ -184,6 +192,8 @@ static int run_attempts(runner *self)
     return rc;
 }
 
+/* ---- backing off ----------------------------------------------------------------------------- */
+
 /* Stores the error for `doctor`, and takes a claim that nobody will use. Until that expires, the
  * store reports to no process that the queue needs a round. */
 static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *params)
@@ -193,6 +203,7 @@ static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *para
 
     jobq__error_save(&cause);
     jobq__txn_rollback(txn);
+    /* The value is built in the encoder's buffer. jobq__txn_sealed returns it with a checksum. */
     jobq__buf_adds(jobq__txn_encoder(txn), jobq_error_message(&cause));
     jobq__txn_put(txn, failure_key(txn), jobq__txn_sealed(txn));
     txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
@@ -220,7 +231,7 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
         make_all_processes_back_off(txn, params);
 }
 
-/* ---- delivering messages --------------------------------------------------------------------- */
+/* ---- delivering messages (step 5) ------------------------------------------------------------ */
 
 /* A job in queue A may belong to a batch that is stored in queue B, so B must be told when the job
  * ends. A commit changes only one queue. A's round therefore commits the message to a transactional
@@ -397,7 +408,8 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *sender)
 
 /* ---- the round ------------------------------------------------------------------------------- */
 
-/* Reports the runs that schedules have skipped, and completes the output in self->params. */
+/* Tells params->on_skip about scheduled runs that did not take place, and fills in the remaining
+ * results in `params`. */
 static void report_outcome(runner *self)
 {
     jobq__round_params *params = self->params;
@@ -433,7 +445,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     params->warning[0] = '\0';
 
     jobq__txn_init(txn, store, params->queue);
-    prefetch(&self);
+    prefetch_keys(&self);
     claimed = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
     params->now_ms = self.inputs.read.now_ms;
     rc = claimed < 0 ? claimed : 0;
@@ -452,15 +464,17 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     return rc;
 }
 
-/* Whether all waiting jobs that the round examined were held back by a limit or deleted, while jobs
- * that could start may wait behind them. */
+/* A round examines only some of the jobs that wait for a limit. Suppose that none of those could
+ * start, because their limit is reached or they were deleted, but jobs behind them might. This
+ * function detects that case, in which another round is worthwhile. */
 static bool has_only_skipped_jobs(const jobq__round_params *params)
 {
     return params->has_skipped_jobs && params->added == 0 &&
            params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
-/* Runs rounds for a worker that wants up to params->demand jobs from behind the queue's limits. */
+/* Runs rounds for a worker that has room for params->demand jobs. They make up to that many jobs
+ * ready that have been waiting for a limit. */
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params)
 {
     enum { MAX_ROUNDS = 4 };

@@ -101,7 +101,7 @@ static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq
         result = jobq__slice_text(JOBQ__RESULT_UNKNOWN);
     } else if (summary->parent.p) {
         /* The results for a parent have a total size limit. Beyond it, an error is stored. */
-        result = jobq__child_result_reserve(txn, summary, result);
+        result = jobq__child_result_limit(txn, summary, result);
     } else if (can_omit_result(txn, summary, event->index, result)) {
         return;
     }

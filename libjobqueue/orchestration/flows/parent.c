@@ -243,8 +243,7 @@ static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *
 
 /* Counts a child's encoded result towards the size limit of the report. Returns `stored` if it
  * fits, and otherwise a replacement that has an error instead of the value. */
-jobq_slice jobq__child_result_reserve(jobq__txn *txn, jobq__flow_summary *summary,
-                                      jobq_slice stored)
+jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored)
 {
     jobq__stored_result result;
     char error[128];

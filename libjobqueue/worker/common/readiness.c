@@ -76,7 +76,7 @@ bool jobq__ready_set(jobq_worker *worker, bool ready)
 {
     if (atomic_exchange(&worker->shared.control_block->ready, ready) == (uint32_t)ready)
         return false;
-    if (atomic_load(&worker->shared.control_block->is_being_replaced))
+    if (atomic_load(&worker->shared.control_block->handover_begun))
         return true; /* after a restart, the file belongs to the next worker */
     if (worker->ready_file && ready)
         create_file(worker->ready_file);

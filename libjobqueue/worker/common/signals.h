@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling for every process of a worker: the master (supervisor), the dispatcher (fetches
- * jobs), the children (run handlers) and an inline worker (does all of this in one process).
+ * Signal handling for each kind of worker process. In a pool, the master supervises a dispatcher,
+ * which fetches jobs, and the children, which run them. An inline worker does all of this in one
+ * process.
  *
- * The master and an inline worker queue signals in a pipe, and read them with jobq__signals_next.
- * The baseline is the state of the handlers, timers and mask before the first job. It is restored
- * between jobs.
+ * Only the master or inline worker acts on signals such as SIGTERM. Its signal handlers write them
+ * to a pipe, which its main loop reads. SIGURG is used to interrupt a running job, for example at
+ * its timeout.
  */
 #ifndef JOBQ_WORKER_COMMON_SIGNALS_H
 #define JOBQ_WORKER_COMMON_SIGNALS_H
@@ -13,33 +14,54 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* Makes a child save its stack trace and kill itself. SIGSYS is used because applications do not
- * handle it, whereas some handle SIGABRT. */
+/* The master sends this to a child that it must kill, so that the child saves its stack trace and
+ * then kills itself. SIGSYS is used because applications do not handle it, whereas some handle
+ * SIGABRT. */
 enum { JOBQ__TRACE_SIGNAL = SIGSYS };
 
-/* Installs the handlers of a master (`pool`) or of an inline worker, until jobq__signals_restore.
- * Returns 0 or an error code. */
+/* ---- the master and the inline worker -------------------------------------------------------- */
+
+/* Creates the pipe and installs the signal handlers. `pool` is true in a master, and false in an
+ * inline worker. Returns 0 or an error code. */
 int jobq__signals_install(bool pool);
+/* Puts the application's handlers and signal mask back, and closes the pipe. */
 void jobq__signals_restore(void);
-/* In a child: installs no-op handlers, and calls `interrupt` on SIGURG. */
-void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);
-/* Calls `handler` once, with all signals blocked, for JOBQ__TRACE_SIGNAL or a crash. */
-void jobq__signals_handle_fatal(void (*handler)(int));
-/* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
+/* Makes signals reach an inline worker during a job, when its loop cannot read the pipe. The signal
+ * handlers, including one for SIGURG, then call `interrupt`, which makes the job check for a
+ * timeout or a stop. Call jobq__signals_install first. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data);
-/* Cancels the interval timers that were started since the baseline, and restores its mask. The
- * first call after jobq__signals_install saves the baseline instead. Takes four system calls. */
-void jobq__signals_reset_timers_and_mask(void);
-/* Restores the baseline's handlers. Without `all`, a function that handles SIGCHLD stays. Takes
- * about twenty system calls. */
-void jobq__signals_reset_handlers(bool all);
-void jobq__signals_dispatcher(void); /* ignores the signals that the master handles */
-/* After a fork: restores the default actions, except for an ignored SIGHUP, and unblocks all. */
-void jobq__signals_reset_for_exec(void);
-int jobq__signals_fd(void); /* readable when a signal is pending */
-/* Returns the next pending signal, or 0. */
+/* Returns the read end of the pipe, for the main loop to wait on. */
+int jobq__signals_fd(void);
+/* Returns the next signal from the pipe, or 0 if there is none. */
 int jobq__signals_next(void);
-/* Inline: makes the signal descriptor readable. Thread-safe. */
+/* Wakes an inline worker's loop without a signal, by making the pipe readable. Thread-safe. */
 void jobq__signals_wake(void);
+
+/* ---- forked processes ------------------------------------------------------------------------ */
+
+/* Sets up a child: SIGURG calls `interrupt`, and the signals meant for the master do nothing. The
+ * latter matters because systemd, for example, may send SIGTERM to every process. */
+void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);
+/* Sets up the dispatcher, which ignores the signals meant for the master. */
+void jobq__signals_dispatcher(void);
+/* Installs the `handler` that saves a stack trace at JOBQ__TRACE_SIGNAL or at a crash, such as
+ * SIGSEGV. It runs once, with all signals blocked. */
+void jobq__signals_handle_fatal(void (*handler)(int));
+/* Call this between fork and exec, so that the new program starts with the default actions and no
+ * blocked signals. A SIGHUP that is ignored, as under nohup, stays ignored. */
+void jobq__signals_reset_for_exec(void);
+
+/* ---- between jobs ---------------------------------------------------------------------------- */
+
+/* A job may leave an alarm, a signal handler or a blocked signal behind, which must not affect the
+ * next job. The state before the first job is therefore saved as the "baseline". */
+
+/* The first call after jobq__signals_install saves the baseline. Each later call cancels the timers
+ * that jobs have started and restores the signal mask, usually in four system calls. */
+void jobq__signals_reset_timers_and_mask(void);
+/* Restores the baseline's handlers, in about twenty system calls. Unless `all` is set, a SIGCHLD
+ * handler stays, because an event loop such as libuv installs it only once and then relies on
+ * it. */
+void jobq__signals_reset_handlers(bool all);
 
 #endif

@@ -143,7 +143,7 @@ typedef struct {
 
     /* Set in a restart, when a new worker takes over while this one finishes its jobs. This one
      * must then leave the file for readiness probes (ready_file) alone. */
-    jobq__atomic_u32 is_being_replaced;
+    jobq__atomic_u32 handover_begun;
     jobq__atomic_u32 dispatcher_starts; /* above 1 if the dispatcher had to be restarted */
     /* When the master's loop last ran, on the monotonic clock. It reveals a hung master. */
     jobq__atomic_i64 master_alive_ms;

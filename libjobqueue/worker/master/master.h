@@ -115,7 +115,7 @@ bool jobq__master_recycle_before_fork(jobq__master *master);
 
 /* restart.c */
 /* Whether this pool stops because new code takes over. */
-bool jobq__master_is_replaced(const jobq__master *master);
+bool jobq__master_is_restarting(const jobq__master *master);
 /* Stops this pool in favour of the one that the supervisor starts next. */
 void jobq__master_stop_for_restart(jobq__master *master);
 /* Stops after a restart request, and reports the pool's state to the supervisor. */

@@ -4,24 +4,26 @@
  * (pools/supervisor.h) is the process above the masters, and exists for named pools, rolling
  * restarts and --reload.
  *
- * The master reports its state whenever that changes, and once a second. At a restart request it
- * stops taking jobs and reports that it is "replaced". The supervisor can then start a master with
- * the new code, while this one finishes its running jobs.
+ * The master reports its state whenever that changes, and once a second. A restart request leads to
+ * a "handover": the pool stops taking jobs, and the master reports JOBQ__REPORT_REPLACED. The
+ * supervisor can then start a master with the new code, while this pool finishes its running jobs.
+ *
+ * The control block is memory that all processes of the pool share.
  */
 #include <unistd.h>
 
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
 
-/* Whether this pool is stopping to make way for a new one. is_being_replaced is not set yet if
- * another process of the pool has only just read the restart request from the store. A request to
- * stop for good (stop_requested) prevents the handover. */
-bool jobq__master_is_replaced(const jobq__master *master)
+/* Whether a handover has begun or must begin now. */
+bool jobq__master_is_restarting(const jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
 
-    if (atomic_load(&control_block->is_being_replaced))
+    if (atomic_load(&control_block->handover_begun))
         return true;
+    /* stop_reason can be set first, for example by the process that finds a restart request in the
+     * store. No handover follows if the worker was also told to stop for good, as by SIGTERM. */
     return master->supervised && atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART &&
            !atomic_load(&control_block->stop_requested);
 }
@@ -30,7 +32,7 @@ bool jobq__master_is_replaced(const jobq__master *master)
 void jobq__master_stop_for_restart(jobq__master *master)
 {
     if (atomic_load(&master->control_block->stop_requested) ||
-        atomic_exchange(&master->control_block->is_being_replaced, 1))
+        atomic_exchange(&master->control_block->handover_begun, 1))
         return;
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RESTART);
 
@@ -49,10 +51,11 @@ void jobq__master_sync_with_supervisor(jobq__master *master)
     const jobq__control_block *control_block = master->control_block;
     int flags = 0;
 
-    if (jobq__master_is_replaced(master)) {
+    if (jobq__master_is_restarting(master)) {
         jobq__master_stop_for_restart(master);
         flags |= JOBQ__REPORT_REPLACED;
     }
+    /* The pool works once it has registered itself in the store and has a child to run jobs. */
     if (atomic_load(&control_block->registered) && master->any_child_started)
         flags |= JOBQ__REPORT_WORKING;
     if (atomic_load(&control_block->stop_reason) == JOBQ__STOP_STORE_FAILURES)
@@ -61,8 +64,8 @@ void jobq__master_sync_with_supervisor(jobq__master *master)
     if (flags == master->reported_flags &&
         master->now_ms - master->reported_ms < JOBQ__IDLE_TICK_MS)
         return;
-    /* seen_mark identifies the restart requests so far, which the next master must not obey
-     * again. */
+    /* seen_mark says which restart requests this pool has seen. The supervisor passes it to the
+     * next master, so that the same request does not restart that one too. */
     if (!jobq__channel_report(master->worker, flags,
                               jobq__shared_mark_get(&control_block->seen_mark)))
         return;

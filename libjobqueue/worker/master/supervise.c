@@ -244,7 +244,7 @@ static void request_replacement_if_old(jobq__master *master, uint32_t i)
  * long as they need, unless someone also tells the worker to stop. */
 static bool may_drain_indefinitely(const jobq__master *master)
 {
-    return master->worker->run_conf->s.rolling_restart && jobq__master_is_replaced(master) &&
+    return master->worker->run_conf->s.rolling_restart && jobq__master_is_restarting(master) &&
            !atomic_load(&master->control_block->stop_requested);
 }
 

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor keeps one worker process running for each pool, much as Horizon or supervisord
- * would. It runs no jobs itself; supervisor.h says when it is used.
+ * The supervisor keeps one worker process running for each pool (a set of queues and options), much
+ * as Horizon or supervisord would. It is the top process of the `work` command, and runs no jobs
+ * itself; supervisor.h says when it is used.
  *
- * Each iteration of run_loop passes on signals, checks the watched files (--reload), reaps exited
- * processes, reads the reports of the others (channel.h), and starts the pools that are due. A pool
- * that fails during startup ends the command. A later failure restarts it after a backoff.
+ * Start reading at run_loop, near the end. Each iteration passes on signals, checks the watched
+ * files (--reload), reaps exited processes, reads the reports of the others (channel.h), and starts
+ * the pools that are due. A pool that fails during startup ends the command. A later failure
+ * restarts it after a backoff.
  *
- * A restart request normally ends the whole command. In a rolling restart, the supervisor instead
- * starts a pool's new process while the old one finishes its jobs. Only the new one is then the
- * pool's "current" process. The "unnamed" pool is a single worker that has no configured name.
- *
- * To a worker, SIGHUP means "finish the running jobs and exit for a restart". The service manager
- * is whatever has started this command, such as systemd. A release is the directory of one
- * deployment, usually reached through a symbolic link (release.h).
+ * A restart request, as after a deployment, normally ends the whole command, and the service
+ * manager (such as systemd) starts it again. In a rolling restart, the supervisor instead starts a
+ * pool's new process while the old one finishes its jobs.
  */
 #include "worker/pools/supervisor.h"
 
@@ -49,6 +47,7 @@ enum {
 #define NOT_SCHEDULED 0
 #define AT_NEXT_RESTART INT64_MAX /* the pool waits for restart_all(), as after a file change */
 
+/* A running worker process. During a rolling restart, a pool has several. */
 typedef struct pool_process {
     struct pool_process *next;
     jobq__subprocess subprocess;
@@ -62,12 +61,13 @@ typedef struct pool_process {
 typedef struct pool_state {
     char name[JOBQ__POOL_NAME_SIZE]; /* empty = unused entry */
     char label[LABEL_SIZE];          /* for messages */
-    pool_process *current;
-    int64_t start_at_ms; /* when its next process starts */
-    int64_t backoff_ms;  /* the latest backoff */
-    /* Of its last process. NO_EXIT_CODE while one runs or after a restart request. */
+    pool_process *current;           /* its process, not counting replaced ones; or NULL */
+    int64_t start_at_ms;             /* when its next process starts */
+    int64_t backoff_ms;              /* the latest backoff */
+    /* How its last process has ended. It is NO_EXIT_CODE while a process runs, and after an exit
+     * that must not end the command, such as one for a restart. See must_exit_with_pool(). */
     int exit_code;
-    jobq_restart_mark seen_restarts; /* the requests that its next process must ignore */
+    jobq_restart_mark seen_restarts; /* restart requests that its next process must ignore */
     /* A part of the worker id that all its processes share, so that a paused worker stays paused
      * after a restart. */
     uint32_t instance;
@@ -94,6 +94,7 @@ typedef struct {
     bool reload_pending; /* the previous poll found a change */
 } supervisor_state;
 
+/* If no pools are configured, the single worker is treated as a pool without a name. */
 static bool is_unnamed(const pool_state *pool)
 {
     return strcmp(pool->name, JOBQ__UNNAMED_POOL) == 0;
@@ -135,7 +136,8 @@ static void signal_all(supervisor_state *supervisor, int signal_number)
         jobq__subprocess_signal(&process->subprocess, signal_number);
 }
 
-/* Asks the running pools to exit for a restart, and makes the waiting ones start now. */
+/* Restarts the running pools, and makes the waiting ones start now. To a worker, SIGHUP means
+ * "finish the running jobs and exit for a restart". */
 static void restart_all(supervisor_state *supervisor)
 {
     for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++) {
@@ -159,7 +161,7 @@ static void stop_all(supervisor_state *supervisor, int signal_number)
 }
 
 /* Ends the command after the running jobs, so that the service manager starts it again. Unlike this
- * process, the service manager can always find the new release, and also reruns any wrapper
+ * process, the service manager can always find the newly deployed code, and also reruns any wrapper
  * script. */
 static void exit_for_restart(supervisor_state *supervisor, const char *cause)
 {
@@ -169,6 +171,9 @@ static void exit_for_restart(supervisor_state *supervisor, const char *cause)
     signal_all(supervisor, SIGHUP);
 }
 
+/* A deployment often switches a link such as /app/current to a new directory, the "release". This
+ * process stays in the old one, and can start workers in the new one only if PWD names the link
+ * (release.h). */
 static void enable_rolling_restart(supervisor_state *supervisor)
 {
     if (!supervisor->any_pool_rolling && !jobq__release_has_path())
@@ -179,7 +184,8 @@ static void enable_rolling_restart(supervisor_state *supervisor)
     supervisor->any_pool_rolling = true;
 }
 
-/* SIGHUP restarts, SIGUSR2 pauses and SIGCONT resumes. */
+/* SIGHUP restarts the pools if any uses rolling restarts, and otherwise ends the command. SIGUSR2
+ * pauses the pools, and SIGCONT resumes them. */
 static void handle_signal(supervisor_state *supervisor, int signal_number)
 {
     if (jobq__is_stop_signal(signal_number)) {
@@ -264,10 +270,12 @@ static void add_missing_pools(supervisor_state *supervisor, const char *names)
     }
 }
 
+/* ---- reports from the processes -------------------------------------------------------------- */
+
 /* Called when a pool's process is draining for a restart. If no pool uses rolling restarts, or PWD
  * is unknown, the whole command exits. A pool with rolling_restart gets its next process at once.
- * Other pools, and all pools under --reload, get theirs from plan_restart() after the exit. */
-static void handle_restart(supervisor_state *supervisor, pool_state *pool)
+ * Other pools, and all pools under --reload, get theirs from plan_next_start() after the exit. */
+static void handle_draining(supervisor_state *supervisor, pool_state *pool)
 {
     if (supervisor->stopping || is_reload_mode(supervisor))
         return;
@@ -290,7 +298,8 @@ static void adopt_pool_list(supervisor_state *supervisor, const pool_process *pr
     add_missing_pools(supervisor, names);
 }
 
-static void handle_messages(supervisor_state *supervisor, pool_process *process)
+/* Reads what the process has reported since the last call, and acts on it. */
+static void handle_reports(supervisor_state *supervisor, pool_process *process)
 {
     jobq__subprocess *subprocess = &process->subprocess;
 
@@ -300,13 +309,14 @@ static void handle_messages(supervisor_state *supervisor, pool_process *process)
         enable_rolling_restart(supervisor);
     if (is_draining_for_restart(process))
         process->restarting = true;
-    if (!process->pool)
+
+    if (!process->pool) /* it was replaced, or its pool was removed */
         return;
     process->pool->seen_restarts = subprocess->seen;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
         process->pool->in_first_startup = false;
     if (is_draining_for_restart(process))
-        handle_restart(supervisor, process->pool);
+        handle_draining(supervisor, process->pool);
 }
 
 /* ---- failures and exits ---------------------------------------------------------------------- */
@@ -315,7 +325,7 @@ static void handle_messages(supervisor_state *supervisor, pool_process *process)
  * pool: when a single worker exits, the service manager decides what follows, as it would without a
  * supervisor. But while replaced processes are still finishing jobs, the command cannot exit, so
  * the pool is restarted like a named one. */
-static bool ends_command(const supervisor_state *supervisor, const pool_state *pool)
+static bool must_exit_with_pool(const supervisor_state *supervisor, const pool_state *pool)
 {
     return is_unnamed(pool) && !supervisor->processes && pool->exit_code != NO_EXIT_CODE;
 }
@@ -326,6 +336,7 @@ static void keep_first_failure(supervisor_state *supervisor, int code)
         supervisor->exit_code = code;
 }
 
+/* Stops all pools because of a problem with one, and makes the command exit with `code`. */
 static void fail_command(supervisor_state *supervisor, const pool_state *pool, const char *problem,
                          const char *cause, int code)
 {
@@ -350,7 +361,8 @@ static void handle_failure(supervisor_state *supervisor, pool_state *pool, const
         jobq__logger_error(supervisor->logger, "%s: %s; waiting for a file change", pool->label,
                            cause);
         reset_pool(pool, AT_NEXT_RESTART);
-    } else if (ends_command(supervisor, pool)) { /* start_due_pools() then stops the command */
+    } else if (must_exit_with_pool(supervisor, pool)) {
+        /* start_due_pools() then stops the command */
         jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
     } else if (pool->in_first_startup) {
         fail_command(supervisor, pool, "cannot start", cause, code);
@@ -363,8 +375,8 @@ static void handle_failure(supervisor_state *supervisor, pool_state *pool, const
 }
 
 /* Decides whether and when a pool whose current process has exited starts again. */
-static void plan_restart(supervisor_state *supervisor, pool_state *pool,
-                         const pool_process *process, int code)
+static void plan_next_start(supervisor_state *supervisor, pool_state *pool,
+                            const pool_process *process, int code)
 {
     const int64_t flags = process->subprocess.flags;
     const bool worker_started = has_worker_started(process);
@@ -405,7 +417,7 @@ static void plan_restart(supervisor_state *supervisor, pool_state *pool,
 static void handle_exit(supervisor_state *supervisor, pool_process *process, int code)
 {
     if (process->pool && !supervisor->stopping) {
-        plan_restart(supervisor, process->pool, process, code);
+        plan_next_start(supervisor, process->pool, process, code);
         return;
     }
     if (process->pool)
@@ -446,7 +458,7 @@ static void reap(supervisor_state *supervisor)
         if (!process)
             continue;
         *link = process->next;
-        handle_messages(supervisor, process);
+        handle_reports(supervisor, process);
         handle_exit(supervisor, process, exit_code_from_status(supervisor, status));
         close(process->subprocess.fd);
         jobq__free(process);
@@ -504,10 +516,10 @@ static void start_due_pools(supervisor_state *supervisor)
 {
     for (pool_state *pool = supervisor->pools;
          pool < supervisor->pools + JOBQ__POOLS_MAX && !supervisor->stopping; pool++) {
-        if (!ends_command(supervisor, pool))
+        if (!must_exit_with_pool(supervisor, pool))
             start_pool_if_due(supervisor, pool);
         /* Checked again, because a failed start also counts as an exit. */
-        if (ends_command(supervisor, pool)) {
+        if (must_exit_with_pool(supervisor, pool)) {
             supervisor->exit_code = pool->exit_code;
             supervisor->stopping = true;
         }
@@ -559,7 +571,7 @@ static void run_loop(supervisor_state *supervisor)
         poll_files(supervisor);
         reap(supervisor);
         for (pool_process *process = supervisor->processes; process; process = process->next)
-            handle_messages(supervisor, process);
+            handle_reports(supervisor, process);
         start_due_pools(supervisor);
         notify_systemd(supervisor);
         if (!supervisor->processes && !will_start_a_pool(supervisor))

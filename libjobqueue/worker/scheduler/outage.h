@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks store outages. A failed call is logged, counted and retried after a backoff.
+ * Tracks outages for the scheduler, the part of a worker that fetches jobs and stores their
+ * outcomes. There are two kinds:
+ *
+ * - Calls to the store (the database or Redis server) fail. They are retried after a backoff.
+ * - The application cannot start jobs because its event listeners keep failing, for example while
+ *   its own database is down (common/loop_events.c).
+ *
+ * policy.c uses what is recorded here to decide when the worker retries or gives up.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_OUTAGE_H
 #define JOBQ_WORKER_SCHEDULER_OUTAGE_H
@@ -10,27 +17,41 @@
 
 enum { JOBQ__EXIT_BAD_CONFIGURATION = 2 };
 
+/* Times are on the monotonic clock. */
 typedef struct jobq__outage {
+    /* The first and the latest failed call of the most recent store outage. */
     int64_t since_ms, last_failure_ms;
-    int64_t fatal_since_ms; /* every call after this time has failed with a fatal error */
-    bool renewals_only;     /* only lease renewals failed, so a successful one ends the outage */
-    bool ever_connected;
-    bool logged;   /* the current outage has been logged */
-    int exit_code; /* if the worker gives up: 1, or JOBQ__EXIT_BAD_CONFIGURATION */
-    struct jobq_error last_error;
+    /* Since when all errors have been fatal ones, such as a rejected password. A failover can cause
+     * those briefly, so the worker gives up only once they have lasted as long as its lease. */
+    int64_t fatal_since_ms;
+    bool renewals_only;  /* only lease renewals failed, so a successful one ends the outage */
+    bool ever_connected; /* if not, a fatal error stops the worker at once, as misconfigured */
+    bool logged;         /* the current outage has been logged */
+    int exit_code;       /* if the worker gives up: 1, or JOBQ__EXIT_BAD_CONFIGURATION */
+    struct jobq_error last_error; /* of the latest failed call */
+
     int64_t app_since_ms; /* when the application's current outage was logged, or 0 */
 } jobq__outage;
 
-/* Records a failed store call and returns rc. */
+/* ---- outages of the store -------------------------------------------------------------------- */
+
+/* Logs and counts a failed store call, whose error code is `rc`, and sets the time of the retry.
+ * Returns `rc`. */
 int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc);
-/* Records a successful call that ends an outage. `store_ms` is the time in its reply. */
+/* Records a successful store call, which ends the outage, if any. `store_ms` is the store's clock,
+ * from its reply. */
 void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms);
-/* Records a successful call without ending an outage. */
+/* Records only that the store has answered, after a call that merely reads its clock. An outage
+ * continues. Contact is tracked because a worker may take over the jobs of a silent worker only if
+ * the store has been reachable for a while (core/rescue.h). */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms);
+/* Whether a call has failed and it is too early to retry. */
 bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler);
-/* Returns whether the application has an outage: its listeners keep failing, so that no job can
- * start (common/loop_events.c). Logs the start and end, and tells policy.c how long it has
- * lasted. */
+
+/* ---- outages of the application -------------------------------------------------------------- */
+
+/* Returns whether the application has an outage. Also logs the outage's start and end, and tells
+ * policy.c how long it has lasted. */
 bool jobq__outage_check_application(jobq__scheduler *scheduler);
 
 #endif

@@ -321,7 +321,7 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
         return NULL;
     }
 
-    PyObject *get_view = self->queue->current_view;
+    PyObject *get_view = self->queue->get_current_view;
     PyObject *view_or_none = get_view ? PyObject_CallNoArgs(get_view) : Py_NewRef(Py_None);
     core_queue *view = (core_queue *)view_or_none;
     int rc = 0;

@@ -189,7 +189,7 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
     Py_VISIT(self->on_pushed);
-    Py_VISIT(self->current_view);
+    Py_VISIT(self->get_current_view);
     Py_VISIT((PyObject *)self->parent);
     Py_VISIT(self->execute);
     Py_VISIT(self->eraser);
@@ -199,7 +199,7 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 static int queue_clear(core_queue *self)
 {
     Py_CLEAR(self->on_pushed);
-    Py_CLEAR(self->current_view);
+    Py_CLEAR(self->get_current_view);
     Py_CLEAR(self->execute);
     if (self->eraser) {
         jobq_queue_set_eraser(self->queue, NULL);
@@ -259,7 +259,7 @@ core_queue *core_queue_clone(core_queue *self)
         return NULL;
     }
 
-    copy->current_view = Py_XNewRef(self->current_view);
+    copy->get_current_view = Py_XNewRef(self->get_current_view);
     if (jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
         Py_DECREF(copy);

@@ -1,42 +1,51 @@
 /* SPDX-License-Identifier: MIT
  *
  * The native part of jobqueue.Queue: a handle (the library's connection to the store) and the lock
- * that makes it thread-safe. An inline worker, which runs jobs in the calling process, also takes
- * that lock.
+ * that makes it thread-safe.
  *
- * A view is a Queue from Queue.using(), which pushes through the application's database connection.
- * The GIL is Python's global interpreter lock.
+ * Queue.using(connection) returns a "view": a second Queue object that pushes through the
+ * application's own database connection, so that its jobs are part of the application's
+ * transaction.
+ *
+ * A function that fails raises a Python exception, and returns false or NULL.
  */
 #ifndef JOBQUEUE_PYTHON_QUEUE_H
 #define JOBQUEUE_PYTHON_QUEUE_H
 
 #include "core.h"
 
+/* ---- the lock -------------------------------------------------------------------------------- */
+
 /* A recursive lock that starts zeroed. A waiting thread releases the GIL. */
 typedef struct {
     PyThread_type_lock mutex;
-    int64_t fork_generation;     /* jobq_fork_generation() when the mutex was created */
+    int64_t fork_generation;     /* detects a fork, after which a new mutex is needed */
     _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
     unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
-    jobq_worker *idle_worker;    /* inline worker to wake on release, or NULL */
+    jobq_worker *idle_worker;    /* woken on release, or NULL; see core_queue_unlock_idle */
 } core_lock;
 
-bool core_lock_acquire(core_lock *self); /* returns false after raising */
+bool core_lock_acquire(core_lock *self);
 void core_lock_release(core_lock *self);
 
+/* ---- the Queue object ------------------------------------------------------------------------ */
+
 struct core_queue {
-    PyObject ob_base; /* the header of every Python object */
-    core_state *state;
-    jobq_queue *queue;
-    /* The list state->queues. `link` is the address of the pointer that points to this Queue. */
+    PyObject ob_base;  /* the header of every Python object */
+    core_state *state; /* of the extension module */
+    jobq_queue *queue; /* the handle */
+    /* The list of all Queues, state->queues. `link` is the address of the pointer to this one. */
     core_queue *next, **link;
-    jobq_message *message; /* reused by the next push; NULL while in use */
+    jobq_message *message; /* a buffer for the next job to push; NULL while in use */
     core_lock lock;        /* library handles are not thread-safe */
     PyObject *on_pushed;   /* fires job.pushed, given (id, name, queue[, info]); or NULL */
     /* NULL, or a callable for Job.add_members(). It returns a view if the caller has a transaction
      * open, and otherwise None. */
-    PyObject *current_view;
-    PyObject *eraser; /* NULL, or (framework name, object that erases its data); see eraser.c */
+    PyObject *get_current_view;
+    /* NULL, or (framework name, object). Queue.forget() calls the object to erase what the
+     * framework has stored about a job, such as Celery's result (eraser.c). */
+    PyObject *eraser;
+
     /* Set only in a view (view.c): */
     core_queue *parent; /* the Queue on which using() was called */
     PyObject *execute;  /* runs an SQL statement on that connection */
@@ -47,13 +56,6 @@ bool core_queue_check_initialized(core_queue *self);
 /* Like core_queue_check_initialized(), but also keeps a test that uses JobTester from pushing to a
  * real store. */
 bool core_queue_check_may_push(core_queue *self);
-/* Locks the handle, which for a view is its parent's. */
-bool core_queue_lock(core_queue *self);
-void core_queue_unlock(core_queue *self);
-/* Release and reacquire the lock while an inline worker is idle. A thread that uses the handle in
- * between wakes that worker. */
-void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker);
-void core_queue_relock(core_queue *self);
 /* Creates an object without a handle. */
 core_queue *core_queue_alloc(core_state *state);
 /* Creates another handle for the same store. Fails for a memory store. */
@@ -62,6 +64,17 @@ core_queue *core_queue_clone(core_queue *self);
 void core_queues_disconnect(core_state *state);
 /* Empties state->queues. At exit, the garbage collector may free the module before its Queues. */
 void core_queues_detach(core_state *state);
+
+/* ---- using the handle ------------------------------------------------------------------------ */
+
+/* Locks the handle, which for a view is its parent's. */
+bool core_queue_lock(core_queue *self);
+void core_queue_unlock(core_queue *self);
+/* A worker that runs jobs in this process holds the lock while it fetches them. It calls these two
+ * before and after waiting, so that other threads can push. A thread that uses the handle in
+ * between wakes the worker, because there may be a new job. */
+void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker);
+void core_queue_relock(core_queue *self);
 
 /* Runs a library call with the handle locked and the GIL released. If locking fails, an exception
  * is set instead. */
@@ -75,14 +88,19 @@ void core_queues_detach(core_state *state);
 /* The same for a call that returns a value. If locking fails, `result` is unchanged. */
 #define CORE_CALL(queue, result, call) CORE_RUN(queue, result = (call))
 
-/* Sets the name, payload and options of a job to push. `payload` and `options` may be NULL. If
- * `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
+/* ---- building messages (jobs that are yet to be pushed) -------------------------------------- */
+
+/* Sets the name, payload and options of a message. `payload` and `options` may be NULL.
+ * `from_kwargs` says that `options` holds all keyword arguments of push(), so its keys "name" and
+ * "payload" are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs);
-/* Adds the current trace to the context; see PROPAGATORS in jobqueue/_tracing.py. */
+/* Adds the current distributed trace to the job's metadata (PROPAGATORS in
+ * jobqueue/_tracing.py). */
 bool core_message_add_trace(core_state *state, jobq_message *message);
-/* Fills a message from a name, a task without arguments, or a tuple (name, payload, options). If
- * `message` is NULL, raises the error of the library call that should have returned it. */
+/* Fills a message from an item: a name, a task without arguments, or a tuple (name, payload,
+ * options). The caller need not check that creating `message` succeeded: if it is NULL, this raises
+ * the library's last error. */
 bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *item);
 /* Returns a NULL-terminated array with a message for each such item of a tuple. */
 jobq_message **core_messages_new(core_state *state, PyObject *items);
@@ -90,16 +108,27 @@ void core_messages_free(jobq_message **messages); /* accepts NULL */
 /* validate_task(name, push_options, handler_options): raises if any of them is invalid. */
 PyObject *core_validate_task(PyObject *module, PyObject *args);
 
-/* The methods of Queue. The public ones are documented in queue_doc.h. */
-PyObject *core_queue_reserve(core_queue *self, PyObject *args);
+/* ---- Python methods of Queue (docstrings are in queue_doc.h) --------------------------------- */
+
+/* Pushes one job and returns its id (push.c). */
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
-PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
-PyObject *core_queue_view(core_queue *self, PyObject *args);
-PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
-PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
+/* Pushes a list of jobs, and returns an id or an exception for each (push.c). */
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
+/* Pushes a chain, batch or graph, and returns its id (flows.c). */
+PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
+/* Takes one ready job, for a caller that runs it without a worker (reserve.c). */
+PyObject *core_queue_reserve(core_queue *self, PyObject *args);
+/* Creates a view (view.c). */
+PyObject *core_queue_view(core_queue *self, PyObject *args);
+/* Sets self->get_current_view (view.c). */
+PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
+/* Returns whether `dsn` names the SQL database that holds the store (view.c). */
+PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
+/* Sets self->eraser (eraser.c). */
 PyObject *core_queue_set_eraser(core_queue *self, PyObject *args);
+/* Runs the administrative operation that the first argument names (admin.c). */
 PyObject *core_queue_administer(core_queue *self, PyObject *args);
+/* Answers one HTTP request for the dashboard (dashboard.c). */
 PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
 
 #endif

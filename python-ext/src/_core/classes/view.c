@@ -111,7 +111,7 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
  * transaction, or None. Job.add_members() pushes through that view. */
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable)
 {
-    core_replace(&self->current_view, callable);
+    core_replace(&self->get_current_view, callable);
     Py_RETURN_NONE;
 }
 

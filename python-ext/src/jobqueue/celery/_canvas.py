@@ -4,10 +4,11 @@
 
 In chain(export.s(), notify.s(user=7)), only `export` has a job at first, and its message contains
 the call of `notify`. Queue.forget() must find that job when it erases the data of user 7. For this,
-_erasure.py has each signature described here as the job that it would become.
+_erasure.py calls embedded_jobs(), which describes each signature as the job that it would become.
+forget() can then test those like real jobs.
 
-Such a job would inherit tags and an origin (hashes of arguments) from the task that publishes it.
-The body of a chord instead inherits what the chord's members have in common (see _inheritance.py).
+forget() also finds a job by what it inherits from the task that publishes it: tags, and an "origin"
+with hashes of that task's arguments (see _inheritance.py).
 """
 from __future__ import annotations
 
@@ -26,19 +27,22 @@ from ._transport import MAPS, Message
 _CONTAINERS = "celery.chain", "celery.chord", "celery.group"
 _UNKNOWN_RESULT = object()  # stands for the previous task's result, which Celery passes first
 
-Item = tuple[str, dict[str, Any], dict[str, Any]]  # a name, a payload and push options
+FutureJob = tuple[str, dict[str, Any], dict[str, Any]]  # a name, a payload and push options
 
 
-def embedded_jobs(app: Any, job: JobInfo) -> Iterator[Item]:
+def embedded_jobs(app: Any, job: JobInfo) -> Iterator[FutureJob]:
     """Yields a future job for each signature in the message of `job`.
 
     These are the rest of a chain, callbacks, a chord's body and the calls in a chunk. Raises one of
     kombu's errors if the application cannot decode the message.
     """
     message = Message(job, accept=prepare_accept_content(app.conf.accept_content))
-    args, kwargs, canvas = message.payload
+    args, kwargs, canvas = message.payload  # `canvas` has the chain, chord and callbacks
+    # MAPS are Celery's map, starmap and chunks tasks, which call another task for each item.
     arguments = _mapped_signatures(job.name, kwargs) if job.name in MAPS else [args, kwargs]
 
+    # A chord's body is published by whichever member ends last. It therefore inherits only what all
+    # members have in common, which read_chord() gets from the result backend.
     chord = find_chord(message.headers, args, canvas or {})
     chord_body = list(_signatures(chord.body)) if chord else []
     body_inheritance = read_chord(app, chord.id) if chord else None
@@ -65,6 +69,7 @@ def _signatures_in_dict(value: dict[str, Any]) -> Iterator[dict[str, Any]]:
     elif name is not None and not is_canvas:
         yield value
 
+    # Even a single call can contain signatures, in its arguments or as its callbacks.
     nested = list(_signatures(list(value.values())))
     yield from nested
 
@@ -85,7 +90,7 @@ def _mapped_signatures(name: str, kwargs: dict[str, Any]) -> list[dict[str, Any]
 
 def _as_job(
     app: Any, signature: dict[str, Any], content_type: str, inheritance: Inheritance | None
-) -> Item:
+) -> FutureJob:
     """Returns the job that a signature would become, with only the fields that forget() reads.
 
     If `inheritance` is None, the task inherits from the job that contains it.
@@ -93,6 +98,9 @@ def _as_job(
     name, args, options = signature["task"], signature["args"], signature["options"]
     if not signature.get("immutable"):
         args = [_UNKNOWN_RESULT, *args]
+
+    # A caller hides sensitive arguments with argsrepr or kwargsrepr (REPRS). The header HIDDEN then
+    # makes call.arguments() omit them, as it would for the real job.
     headers = dict(options.get("headers") or {})
     if any(options.get(key) is not None or key in headers for key in REPRS):
         headers[HIDDEN] = True
@@ -102,6 +110,7 @@ def _as_job(
     tags = inherit_tags(call.own_tags(headers), inheritance.tags if inheritance else [])
     push_options = {"tags": tags or None, "group": headers.get("jobqueue_group")}
     if options.get("task_id"):
+        # The second of a task's job ids is only for replace() and retry(queue=...).
         push_options["id"] = job_ids(options["task_id"])[0]
     if inheritance:
         push_options["context"] = {"$origin": inheritance.origin}

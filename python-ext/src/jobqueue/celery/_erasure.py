@@ -18,7 +18,7 @@ from datetime import timedelta
 from typing import Any
 
 from ..records import JobInfo
-from ._canvas import Item, embedded_jobs
+from ._canvas import FutureJob, embedded_jobs
 from ._inheritance import CHORD_PREFIX, forget_result
 from ._transport import FRAMEWORK, MAPS
 
@@ -111,7 +111,7 @@ class Eraser:
     def __init__(self, app: Any) -> None:
         self._app = app
 
-    def list_embedded(self, job: JobInfo) -> tuple[Item, ...]:
+    def list_embedded(self, job: JobInfo) -> tuple[FutureJob, ...]:
         """Returns the calls inside the job's message, described as jobs for forget() to match."""
         return tuple(embedded_jobs(self._app, job))
 
