@@ -3,14 +3,18 @@
  * The exchange is a worker's main operation. In one call of the stored function in
  * sql/functions/exchange.sql, it settles the worker's finished jobs, that is, stores their outcomes
  * (settle.c), and reserves up to `want` new jobs (reserve.c).
+ *
+ * The entry point is jobq__pgsql_exchange, at the end. Its jobq_exchange (driver/interface.h) holds
+ * both the request and the reply. try_exchange builds the arguments and makes the call, and
+ * read_result decodes the rows.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 
-/* An idle worker registers as a listener, so that pushes notify it (wait.c). It deregisters once it
- * has been busy for this long. */
+/* An idle worker adds itself to the table `listener`, so that pushes notify it (wait.c). Once it
+ * has been busy for this long, its next exchange removes ("deregisters") it. */
 enum { LISTENER_LINGER_US = 1000000 };
 
 /* Sets the output fields of `exchange`. The first row of the result holds a summary, and the
@@ -18,8 +22,10 @@ enum { LISTENER_LINGER_US = 1000000 };
  *
  * - the server's time, when maintenance is next due, and when the next delayed job is due;
  * - a version that changes with each pause, resume, restart or cancel request;
- * - whether the list of running jobs was stored;
- * - each queue's status, each queue's scan result, and the accepted outcomes. */
+ * - whether the worker's list of started jobs was stored (see add_worker_args);
+ * - for each queue, its status, such as whether it has a limit;
+ * - for each queue, how its scan for jobs ended (read by jobq__pgsql_read_reserved);
+ * - which of the finished jobs' outcomes were accepted (read by jobq__pgsql_read_settled). */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
 {
@@ -42,6 +48,7 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
         if (exchange->status)
             exchange->status[i] = status;
     }
+
     rc = jobq__pgsql_read_reserved(store, res, &summary, exchange, queue_count, nonce);
     if (rc < 0)
         return rc;
@@ -60,7 +67,8 @@ static void add_reserve_args(pgsql_store *store, pgsql_params *args, const jobq_
                              size_t queue_count, int64_t nonce)
 {
     jobq__pgsql_add_text_array(args, exchange->queues, queue_count);
-    /* Where each queue's index scan starts, so that it skips deleted rows (scan_start.c). */
+    /* Jobs that were taken stay in the index until vacuum runs. To skip them, each scan starts at a
+     * "mark", the position at which the previous one ended (scan_start.c). */
     jobq__pgsql_add_marks(store, args, exchange->queues, queue_count);
     /* The limits on all jobs, on the jobs recovered from dead workers, and on payload bytes. */
     jobq__pgsql_add_int(args, (int64_t)exchange->want);
@@ -76,9 +84,12 @@ static void add_reserve_args(pgsql_store *store, pgsql_params *args, const jobq_
 static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_exchange *exchange,
                             size_t queue_count, bool deregister)
 {
+    /* The key of the worker's rows in `listener` (NULL if it has none), and whether to delete
+     * them. */
     jobq__pgsql_add_optional_int(args, is_listener(store), store->listener_key);
     jobq__pgsql_add_bool(args, deregister);
-    /* The notifications of new jobs that this call responds to (wakeup.c). */
+    /* All idle workers are notified of a new job. If this call fetches jobs, it passes the
+     * notifications that it responds to, and the others are told that they need not (wakeup.c). */
     jobq__pgsql_take_due_wakeups(store, args, exchange->queues,
                                  exchange->want > 0 ? queue_count : 0);
     /* The started jobs, which count as crashed if the worker dies. */
@@ -87,13 +98,14 @@ static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_e
 
 /* Finds out why nothing was reserved. The stored function skips the ready jobs that another
  * transaction has locked. If there are any, the caller must not mistake the queues for empty. */
-static int check_for_locked_jobs(pgsql_store *store, jobq_exchange *exchange, size_t queue_count)
+static int check_for_locked_ready_jobs(pgsql_store *store, jobq_exchange *exchange,
+                                       size_t queue_count)
 {
     const int rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count,
                                             &exchange->ready_jobs_locked);
 
     if (exchange->ready_jobs_locked)
-        exchange->exhausted = false;
+        exchange->exhausted = false; /* the queues do have more jobs */
     return rc;
 }
 
@@ -135,8 +147,10 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     PQclear(res);
     if (rc < 0 || reserved_any)
         return rc;
+
+    /* Nothing was reserved. Finding out why costs another query, so the caller must ask for it. */
     if (wants_jobs && exchange->want_ready_jobs_locked)
-        return check_for_locked_jobs(store, exchange, queue_count);
+        return check_for_locked_ready_jobs(store, exchange, queue_count);
     return rc;
 }
 
@@ -154,7 +168,7 @@ static int delete_surplus_rows(pgsql_store *store, const jobq_exchange *exchange
 int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
 {
     static const char unique_violation[] = "23505", lock_not_available[] = "55P03";
-    const jobq__sql_batch_end before = jobq__sql_end_of_batch(exchange->out);
+    const jobq__sql_batch_end original_end = jobq__sql_end_of_batch(exchange->out);
     int rc = jobq__pgsql_enter(store);
 
     exchange->settled = false;
@@ -166,12 +180,13 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         rc = rc ? rc : try_exchange(store, exchange);
     }
 
-    /* Tell the caller if settling failed because another transaction has locked one of the finished
-     * jobs. The caller then settles the other jobs without that one. */
+    /* Another transaction may have locked one of the finished jobs. With skip_locked, the whole
+     * call then fails instead of waiting. found_lock tells the caller to settle the other jobs
+     * without that one. */
     exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
                            exchange->settle_count > 0 &&
                            jobq__pgsql_last_error_is(lock_not_available);
     if (rc < 0) /* a failed call returns no jobs */
-        jobq__sql_truncate_batch(exchange->out, before);
+        jobq__sql_truncate_batch(exchange->out, original_end);
     return jobq__pgsql_leave(store, rc);
 }

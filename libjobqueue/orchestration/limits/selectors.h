@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Matches jobs with the pauses and limits of job names, tags and arguments.
+ * Finds out which of a queue's rules (its pauses and limits) apply to a job because of the job's
+ * name, tags or arguments.
  *
- * A "selector" is a job name, tag or argument that has such a rule. Its id is a hash of 7
- * characters. A set of selectors is the concatenation of their sorted ids.
+ * Suppose that the name "mail.send" has a rate limit, and that the tag "bulk" is paused. That name
+ * and that tag are called "selectors". A mail.send job with the tag "bulk" matches both, so it may
+ * start only when both rules allow it.
  *
- * The jobs of one group that match the same set wait together in a "lane", whose name is the group,
- * a separator and that set. When a job ends, its lane thus tells which limits it was using.
- *
- * A set may still have a selector whose rules were removed. That selector holds nothing back.
+ * In these functions, `rules` is the queue's list of rules (rules.h). `txn` is the current
+ * transaction on the queue's data. It owns the slices that are built here, and records any error.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
 #define JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
@@ -16,31 +16,49 @@
 #include "driver/lane.h"
 #include "orchestration/limits/rules.h"
 
+/* A selector is identified by a short hash, such as "Ab3dEf9". A set of selectors is a string of
+ * their sorted ids, such as "Ab3dEf9Kk2LmN0". */
 enum {
     JOBQ__SELECTOR_ID_SIZE = 7,
-    JOBQ__SELECTOR_SET_SIZE = JOBQ_LANE_MAX - JOBQ_GROUP_MAX - 1 /* bytes */
+    /* The maximum size of a set in bytes, so that it fits into the result of jobq__lane_name. */
+    JOBQ__SELECTOR_SET_SIZE = JOBQ_LANE_MAX - JOBQ_GROUP_MAX - 1
 };
 
-/* Returns the id of a rule's selector. */
-jobq_slice jobq__selector_id(jobq__txn *txn, const jobq__shared_rule *item);
-/* Returns the selector's limit, together with its pause unless that has ended. */
-jobq__rule jobq__rule_for_selector(const jobq__txn *txn, const jobq__shared_rules *rules,
-                                   jobq_slice id);
-bool jobq__rules_have_selectors(const jobq__shared_rules *rules);
-/* Whether a rule selects by argument. Otherwise, jobq__selectors_for_job ignores the body. */
-bool jobq__rules_need_bodies(const jobq__shared_rules *rules);
-/* Returns what the selector with this id selects by. It must be among the rules. */
-jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice id);
+/* ---- from a job to its selectors ------------------------------------------------------------- */
 
-/* Returns the set of selectors that match a job with this stored name, header and body. */
+/* Whether any rule is for a name, tag or argument. If none is, jobs need not be matched at all. */
+bool jobq__rules_have_selectors(const jobq__shared_rules *rules);
+/* Whether any rule is for an argument. If none is, the jobs' payloads (bodies) need not be read. */
+bool jobq__rules_need_bodies(const jobq__shared_rules *rules);
+/* Returns the set of selectors that a job matches, which may be empty. The stored `header` has its
+ * tags, and the `body` its arguments. */
 jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
                                    jobq_slice header, jobq_slice body);
-/* Takes the first id off *selectors. Returns false if there is none. */
+
+/* Jobs wait for their limits in lists called "lanes". There is one for each combination of a group
+ * (such as "customer-7") and a set of selectors, so that paused jobs do not hold up the others.
+ * When a job ends, the name of its lane also tells which limits it was using.
+ *
+ * Returns that name: the group, followed by a separator and the set unless that is empty. */
+jobq_slice jobq__lane_name(jobq__txn *txn, jobq_slice group, jobq_slice selectors);
+
+/* ---- sets of selectors ----------------------------------------------------------------------- */
+
+/* Iterates over a set: moves its first id to *id_out. Returns false if the set is empty. */
 bool jobq__selectors_next(jobq_slice *selectors, jobq_slice *id_out);
 /* Whether `selectors` has every id that `other` has. */
 bool jobq__selectors_include(jobq_slice selectors, jobq_slice other);
 
-/* Returns the name under which the store knows a lane. */
-jobq_slice jobq__lane_name(jobq__txn *txn, jobq_slice group, jobq_slice selectors);
+/* ---- selectors and their rules --------------------------------------------------------------- */
+
+/* Returns the id of the name, tag or argument that a rule is for. */
+jobq_slice jobq__selector_id(jobq__txn *txn, const jobq__shared_rule *item);
+/* Returns the selector's limit and its current pause, merged into one rule. The user may have
+ * removed both while jobs were waiting for them. The result is then empty, and restricts
+ * nothing. */
+jobq__rule jobq__rule_for_selector(const jobq__txn *txn, const jobq__shared_rules *rules,
+                                   jobq_slice id);
+/* Returns whether the selector is a name, a tag or an argument. One of the rules must be for it. */
+jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice id);
 
 #endif

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies pause, restart and cancel requests. Each request changes the store's control version, a
- * number that comes back with every lease renewal and every exchange (the call that acknowledges
- * and fetches jobs). The requests themselves are read only when that number changes.
+ * Makes a worker obey an operator's requests to pause, restart or stop, and to cancel jobs.
  *
- * seen_version is the latest version that the store has reported. pauses_version and
- * cancels_version are the versions at which the pauses and the cancellations were last read, so a
- * read is due when one of them differs from seen_version. All three start at -1.
+ * 1. Each request increments a counter in the store, the "control version".
+ * 2. The store returns that version with every fetch and lease renewal, so noticing a request
+ *    usually costs no extra call. jobq__control_record_version keeps it as seen_version.
+ * 3. If it has changed, the worker's loop calls jobq__control_read (in the last section), which
+ *    reads the requests and applies them with the sections on pauses, restarts and cancellation.
  *
- * A pause applies to a queue, or to the whole worker. In the second case all its queues count as
- * paused. Results go into scheduler->input, from which policy.c selects the next actions.
+ * The state is in three places:
+ *
+ *     scheduler->control        what this file has read from the store
+ *     scheduler->input.control  its conclusions, from which policy.c selects the loop's next action
+ *     scheduler->control_block  memory that all of the worker's processes share
  */
 #include "worker/scheduler/control.h"
 
@@ -59,14 +62,16 @@ int jobq__control_init(jobq__scheduler *scheduler)
     jobq__control *control = scheduler->control;
     const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
 
+    /* pauses_version and cancels_version are the versions at which the pauses and the cancel
+     * requests were last read. -1 means never. */
     control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->requests.paused_until_ms = JOBQ__NOT_PAUSED;
-    control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
+    control->queue_paused_until_ms = jobq__zalloc(n * sizeof(*control->queue_paused_until_ms));
     control->paused = jobq__zalloc(n * sizeof(*control->paused));
-    if (!control->until_ms || !control->paused)
+    if (!control->queue_paused_until_ms || !control->paused)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        control->until_ms[i] = JOBQ__NOT_PAUSED;
+        control->queue_paused_until_ms[i] = JOBQ__NOT_PAUSED;
     update_served_queues(scheduler);
     return 0;
 }
@@ -74,7 +79,7 @@ int jobq__control_init(jobq__scheduler *scheduler)
 void jobq__control_free(jobq__scheduler *scheduler)
 {
     jobq__batch_free(&scheduler->control->batch);
-    jobq__free(scheduler->control->until_ms);
+    jobq__free(scheduler->control->queue_paused_until_ms);
     jobq__free(scheduler->control->paused);
 }
 
@@ -83,7 +88,7 @@ void jobq__control_free(jobq__scheduler *scheduler)
 void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version)
 {
     scheduler->control->seen_version = version;
-    scheduler->control->seen_ms = scheduler->now_ms;
+    scheduler->control->version_seen_ms = scheduler->now_ms;
 }
 
 /* Returns when to read the changes: a monotonic time, JOBQ__DUE_NOW, or 0 if there are none. */
@@ -91,11 +96,11 @@ static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
 
-    /* A wait on the store has reported a change, or nothing has been read yet. */
+    /* The store has woken the idle worker because of a request, or nothing has been read yet. */
     if (control->change_reported || control->pauses_version < 0)
         return JOBQ__DUE_NOW;
     return control->seen_version != control->pauses_version
-               ? control->changed_ms + MIN_READ_INTERVAL_MS
+               ? control->last_change_read_ms + MIN_READ_INTERVAL_MS
                : 0;
 }
 
@@ -106,6 +111,8 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
     return at_ms > 0 && scheduler->now_ms >= at_ms;
 }
 
+/* Tells the loop when to read known changes, and when to ask for the version if no other call has
+ * returned it by then. A time of 0 means that there is no need. */
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
     /* A paused worker does not run `failed` callbacks ("hooks") either. */
@@ -113,12 +120,18 @@ void jobq__control_update_input(jobq__scheduler *scheduler)
         scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = false;
     scheduler->input.control.read_at_ms = next_read_ms(scheduler);
     scheduler->input.control.poll_at_ms =
-        scheduler->control->seen_ms ? scheduler->control->seen_ms + VERSION_POLL_MS : 0;
+        scheduler->control->version_seen_ms ? scheduler->control->version_seen_ms + VERSION_POLL_MS
+                                            : 0;
 }
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
 
-static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+/* A pause applies to one queue or to the whole worker, in which case all its queues count as
+ * paused. Its end (until_ms) is a time on the store's clock, 0 for "until resumed", or
+ * JOBQ__NOT_PAUSED. */
+
+/* Whether a pause applies to a job that this worker has fetched. */
+static bool is_job_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq_slice queue = jobq__slice(inflight->delivery->queue, inflight->delivery->queue_n);
 
@@ -136,11 +149,12 @@ static void take_back_paused_jobs(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++)
         for (inflight = scheduler->children[i].assigned.last; inflight; inflight = previous) {
             previous = inflight->prev;
-            if (is_paused(scheduler, inflight))
+            if (is_job_paused(scheduler, inflight))
                 jobq__jobs_revoke(scheduler, inflight);
         }
 }
 
+/* Returns the paused jobs that have not started to the store. */
 static void requeue_paused_jobs(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight, *next;
@@ -148,7 +162,7 @@ static void requeue_paused_jobs(jobq__scheduler *scheduler)
     take_back_paused_jobs(scheduler);
     for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
         next = inflight->next;
-        if (is_paused(scheduler, inflight))
+        if (is_job_paused(scheduler, inflight))
             jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }
@@ -169,21 +183,21 @@ static pause_change classify_change(bool was_paused, bool paused)
 }
 
 /* Updates control->paused for the queues with this kind of change. Returns whether any had it. */
-static bool update_queue_pauses(jobq__scheduler *scheduler, pause_change change, bool reports)
+static bool update_queue_pauses(jobq__scheduler *scheduler, pause_change change, bool should_report)
 {
     jobq__control *control = scheduler->control;
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
     bool changed = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        const bool paused =
-            control->is_worker_paused || jobq__pause_is_active(control->until_ms[i], store_now_ms);
+        const bool paused = control->is_worker_paused ||
+                            jobq__pause_is_active(control->queue_paused_until_ms[i], store_now_ms);
 
         if (classify_change(control->paused[i], paused) != change)
             continue;
         control->paused[i] = paused;
         changed = true;
-        if (reports)
+        if (should_report)
             report_queue_change(scheduler, scheduler->queues[i], paused);
     }
     return changed;
@@ -196,7 +210,7 @@ static int64_t earliest_queue_pause_end(const jobq__scheduler *scheduler)
     int64_t earliest = 0;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        const int64_t until_ms = control->paused[i] ? control->until_ms[i] : 0;
+        const int64_t until_ms = control->paused[i] ? control->queue_paused_until_ms[i] : 0;
 
         if (until_ms > 0 && (earliest == 0 || until_ms < earliest))
             earliest = until_ms;
@@ -215,21 +229,22 @@ static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
 }
 
 /* Applies the start or end of a pause of this worker or its host. */
-static pause_change update_worker_pause(jobq__scheduler *scheduler, bool reports)
+static pause_change update_worker_pause(jobq__scheduler *scheduler, bool should_report)
 {
     jobq__control *control = scheduler->control;
     const bool paused = jobq__pause_is_active(control->requests.paused_until_ms,
                                               jobq__scheduler_store_now(scheduler));
     const pause_change change = classify_change(control->is_worker_paused, paused);
 
+    /* The request names either this worker's id or its whole host. */
     scheduler->input.control.paused_by_id = paused && control->requests.is_paused_by_id;
     if (change == PAUSE_UNCHANGED)
         return change;
-    if (reports && !control->single_job)
+    if (should_report && !control->single_job)
         jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
                           paused ? "has begun" : "has ended");
     control->is_worker_paused = paused;
-    scheduler->input.hooks.should_fetch = !paused;
+    scheduler->input.hooks.should_fetch = !paused; /* on resuming, look for `failed` callbacks */
     return change;
 }
 
@@ -238,13 +253,13 @@ static pause_change update_worker_pause(jobq__scheduler *scheduler, bool reports
 static void apply_pauses(jobq__scheduler *scheduler)
 {
     /* A process that replaces a crashed one starts silent, so as not to report the pauses twice. */
-    const bool reports = !scheduler->control->silent;
-    const pause_change worker_change = update_worker_pause(scheduler, reports);
+    const bool should_report = !scheduler->control->silent;
+    const pause_change worker_change = update_worker_pause(scheduler, should_report);
     /* A pause of the whole worker is reported once, and not again for each queue. */
-    const bool reports_queues = reports && worker_change == PAUSE_UNCHANGED;
-    const bool ended = update_queue_pauses(scheduler, PAUSE_ENDED, reports_queues);
-    const bool begun =
-        update_queue_pauses(scheduler, PAUSE_BEGUN, reports_queues) || worker_change == PAUSE_BEGUN;
+    const bool should_report_queues = should_report && worker_change == PAUSE_UNCHANGED;
+    const bool ended = update_queue_pauses(scheduler, PAUSE_ENDED, should_report_queues);
+    const bool begun = update_queue_pauses(scheduler, PAUSE_BEGUN, should_report_queues) ||
+                       worker_change == PAUSE_BEGUN;
 
     scheduler->control->silent = false;
     scheduler->input.control.pause_end_ms = next_pause_end_ms(scheduler);
@@ -257,6 +272,8 @@ static void apply_pauses(jobq__scheduler *scheduler)
         requeue_paused_jobs(scheduler);
 }
 
+/* Ends the pauses that have expired. No request announces that, so the loop calls this
+ * regularly. */
 void jobq__control_tick(jobq__scheduler *scheduler)
 {
     if (scheduler->input.control.pause_end_ms &&
@@ -265,8 +282,8 @@ void jobq__control_tick(jobq__scheduler *scheduler)
 }
 
 /* Appends `head` and the paused (or unpaused) queues, and returns their number. */
-static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, const char *head,
-                          bool paused)
+static size_t append_queue_names(const jobq__scheduler *scheduler, jobq__buf *text,
+                                 const char *head, bool paused)
 {
     size_t n = 0;
 
@@ -285,10 +302,11 @@ static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, con
 void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};
-    size_t n = list_queues(scheduler, &text, " (paused: ", /* paused */ true);
+    size_t n = append_queue_names(scheduler, &text, " (paused: ", /* paused */ true);
 
     if (scheduler->input.fetch.vetoed)
-        n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", /* paused */ false);
+        n += append_queue_names(scheduler, &text,
+                                n ? "; vetoed: " : " (vetoed: ", /* paused */ false);
     if (n && !text.failed && text.n + 2 > size) {
         text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
         jobq__buf_adds(&text, "...");
@@ -298,15 +316,16 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
     jobq__buf_free(&text);
 }
 
-/* ---- restart --------------------------------------------------------------------------------- */
+/* ---- restart and stop ------------------------------------------------------------------------ */
 
 /* The store records two kinds of restart requests:
  *
  * - A request for all workers increments the counter `generation`.
  * - A "targeted" request, for certain queues or worker names, is stored with its control version.
  *
- * A "mark" is a generation and a control version. The worker restarts for any request after the
- * mark at which it started. Marks are in the control block, which the worker's processes share. */
+ * A "mark" records both numbers at one moment. The worker restarts for any request after the mark
+ * at which it started. If that is (generation 2, version 40), it restarts for generation 3, or for
+ * a request for one of its queues with version 41. */
 
 /* Returns the mark at which the worker started, and sets it if it is unknown. If the store has
  * been emptied, its counters are below the mark. The mark is then lowered, or the worker would miss
@@ -334,7 +353,7 @@ static int64_t find_targeted_restart(jobq__scheduler *scheduler, int64_t start_v
     if (current_version == start_version) /* no request since the worker started */
         return 0;
     if (current_version == scheduler->control->pauses_version) /* no request since the last read */
-        return scheduler->control->targeted_restart;
+        return scheduler->control->targeted_restart_version;
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     return jobq__restart_latest(scheduler->store, scheduler->queues, scheduler->worker->queue_count,
                                 jobq__slice_text(name ? name : ""));
@@ -347,7 +366,7 @@ static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control
     jobq_restart_mark start, seen;
     int64_t request_version;
 
-    if (scheduler->control->single_job) /* run_next() returns after one job anyway */
+    if (scheduler->control->single_job) /* the worker stops after one job anyway */
         return 0;
 
     start = update_start_mark(scheduler, current);
@@ -355,7 +374,7 @@ static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control
         find_targeted_restart(scheduler, start.control_version, current->control_version);
     if (request_version < 0)
         return (int)request_version;
-    scheduler->control->targeted_restart = request_version;
+    scheduler->control->targeted_restart_version = request_version;
     if (current->generation > start.generation || request_version > start.control_version)
         scheduler->input.control.restart = true;
 
@@ -389,7 +408,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
         scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
 
     if (!slot)
-        return; /* without children, the handler reads inflight->cancel */
+        return; /* the handler runs in this process, and reads inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
         jobq__members_end_cancelled(scheduler, inflight);
         return;
@@ -414,6 +433,8 @@ static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uin
         cancel_assigned(scheduler, inflight);
 }
 
+/* `reserved` has the store's records of this worker's jobs, each with its cancel request, if
+ * any. */
 void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
     for (const jobq_record *record = reserved->first; record; record = record->next) {
@@ -445,40 +466,45 @@ static int read_and_apply_cancellations(jobq__scheduler *scheduler)
 
 /* ---- reading from the store ------------------------------------------------------------------ */
 
-static int read_control(jobq__scheduler *scheduler, jobq_control *params)
+/* Reads the store's pauses, restart counter and control version into `reply`. */
+static int fetch_requests(jobq__scheduler *scheduler, jobq_control *reply)
 {
-    *params = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control->batch};
-    jobq__batch_reset(params->out);
+    *reply = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control->batch};
+    jobq__batch_reset(reply->out);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    return jobq__store_control(scheduler->store, params);
+    return jobq__store_control(scheduler->store, reply);
 }
 
+/* Reads and applies all kinds of requests. Store errors go to outage.c, which decides on a
+ * retry. */
 int jobq__control_read(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    jobq_control params;
-    int rc = read_control(scheduler, &params);
+    jobq_control reply;
+    int rc = fetch_requests(scheduler, &reply);
 
     if (rc >= 0)
-        rc = apply_restart_requests(scheduler, &params);
+        rc = apply_restart_requests(scheduler, &reply);
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
 
-    if (params.now_ms)
-        jobq__scheduler_set_clock(scheduler, params.now_ms);
-    jobq__control_record_version(scheduler, params.control_version);
-    if (control->pauses_version >= 0 && control->pauses_version != params.control_version)
-        control->changed_ms = scheduler->now_ms;
-    control->pauses_version = params.control_version;
+    if (reply.now_ms)
+        jobq__scheduler_set_clock(scheduler, reply.now_ms);
+    jobq__control_record_version(scheduler, reply.control_version);
+    if (control->pauses_version >= 0 && control->pauses_version != reply.control_version)
+        control->last_change_read_ms = scheduler->now_ms;
+    control->pauses_version = reply.control_version;
     control->change_reported = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        control->until_ms[i] = jobq__pause_until(params.pauses, scheduler->queues[i],
-                                                 /* ignore_global */ scheduler->settings->force);
-    control->requests = jobq__worker_requests_of(params.pauses, scheduler->id.p);
+        control->queue_paused_until_ms[i] =
+            jobq__pause_until(reply.pauses, scheduler->queues[i],
+                              /* ignore_global */ scheduler->settings->force);
+    control->requests = jobq__worker_requests_of(reply.pauses, scheduler->id.p);
     apply_stop_request(scheduler);
     apply_pauses(scheduler);
 
+    /* Cancel requests are stored with the jobs, so reading them takes a second call. */
     if (control->seen_version == control->cancels_version)
         return 0;
     rc = read_and_apply_cancellations(scheduler);
@@ -490,16 +516,16 @@ int jobq__control_read(jobq__scheduler *scheduler)
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    jobq_control params;
+    jobq_control reply;
 
     scheduler->now_ms = jobq__clock_mono_ms();
     if (!scheduler->registered || jobq__outage_is_backing_off(scheduler))
         return;
-    if (scheduler->now_ms - control->seen_ms >= HANDLER_POLL_MS) {
-        control->seen_ms = scheduler->now_ms;
-        if (read_control(scheduler, &params) < 0)
+    if (scheduler->now_ms - control->version_seen_ms >= HANDLER_POLL_MS) {
+        control->version_seen_ms = scheduler->now_ms;
+        if (fetch_requests(scheduler, &reply) < 0)
             return;
-        jobq__control_record_version(scheduler, params.control_version);
+        jobq__control_record_version(scheduler, reply.control_version);
     }
     if (control->seen_version != control->cancels_version)
         read_and_apply_cancellations(scheduler);

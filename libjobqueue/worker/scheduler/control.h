@@ -14,16 +14,16 @@ typedef struct jobq__control {
     /* Control versions: the latest seen, and those at which pauses and cancellations were last
      * read. -1 = none yet. */
     int64_t seen_version, pauses_version, cancels_version;
-    int64_t seen_ms, changed_ms;    /* when a version was last received, and last changed */
-    bool change_reported;           /* a wait on the store reported a change */
-    bool silent;                    /* do not report the next change of paused queues */
-    bool single_job;                /* in run_next(), which ignores restart and stop requests */
-    int64_t targeted_restart;       /* version of the latest request for this queue or name, or 0 */
-    jobq__worker_requests requests; /* for this worker or its host */
-    bool is_worker_paused;          /* all queues then count as paused, and no failure hook runs */
+    int64_t version_seen_ms, last_change_read_ms; /* on the monotonic clock */
+    bool change_reported;                         /* a wait on the store reported a change */
+    bool silent;                      /* do not report the next change of paused queues */
+    bool single_job;                  /* in run_next(), which ignores restart and stop requests */
+    int64_t targeted_restart_version; /* of the latest request for this queue or name, or 0 */
+    jobq__worker_requests requests;   /* for this worker or its host */
+    bool is_worker_paused; /* all queues then count as paused, and no failure hook runs */
     /* Per queue: the end of its pause on the store's clock, 0 (until resumed) or
      * JOBQ__NOT_PAUSED. */
-    int64_t *until_ms;
+    int64_t *queue_paused_until_ms;
     bool *paused;        /* per queue */
     size_t served_count; /* of the queues that are not paused */
     jobq_batch batch;    /* memory for the store's replies */

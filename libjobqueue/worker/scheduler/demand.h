@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the state of the children and computes how many jobs each of them, and the worker as a
- * whole, can accept.
+ * Computes a worker's demand: how many jobs it should fetch, and which child process can take one.
  *
- * An exclusive job must run alone in its child, whereas async jobs run concurrently.
+ * A worker fetches jobs in one process and assigns them to child processes, which run them. A child
+ * runs either one ordinary ("exclusive") job, or several async jobs at once. So that the children
+ * need not wait for the store, the worker also prefetches jobs that cannot start yet (prefetch.h).
+ * For example, with 3 idle children and an allowance of 8 prefetched jobs, the demand is 11.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_DEMAND_H
 #define JOBQ_WORKER_SCHEDULER_DEMAND_H
@@ -12,30 +14,46 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__demand {
-    int64_t prefetch_count; /* how many jobs may be prefetched now */
-    size_t prefetched_bytes;
-    /* After a prefetch timeout the worker fetches only for empty children until this time, so that
-     * other workers can take the returned jobs. */
+    int64_t prefetch_count;  /* how many jobs may be prefetched now */
+    size_t prefetched_bytes; /* the size of the fetched jobs that no child has yet */
+
+    /* Prefetched jobs that wait too long are returned to the store, for other workers to run. So as
+     * not to take them again at once, this worker fetches only for idle children until this
+     * time. */
     int64_t yield_until_ms;
-    const jobq__child_state *draining; /* the child that is being emptied for an exclusive job */
+
+    /* An exclusive job needs an empty child, but children that keep receiving async jobs may never
+     * be empty. One child is then drained: it receives no jobs until it is empty, or until
+     * draining_until_ms. */
+    const jobq__child_state *draining; /* may be NULL */
     int64_t draining_until_ms;
 } jobq__demand;
 
-/* The child's concurrency: 1, or the async_concurrency of the jobs it currently has. */
-size_t jobq__demand_concurrency(const jobq__child_state *child);
-/* The number of assigned jobs, plus those for which room is kept while their start is being written
- * to the store (write_ahead.h). */
-size_t jobq__demand_load(const jobq__child_state *child);
-/* The number of assigned jobs beyond the child's concurrency. */
-size_t jobq__demand_queued(const jobq__child_state *child);
-/* Whether the child has had no room to start a job for a whole prefetch window (30 ms plus two
- * store round trips; see prefetch.h). */
-bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child);
-bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child);
-void jobq__demand_refresh(jobq__scheduler *scheduler);    /* updates child states and demand */
-bool jobq__child_is_live(const jobq__child_state *child); /* live and not about to exit */
-/* Whether the child can take the job, either to start it now or after its running jobs. */
+/* ---- fetching and assigning jobs ------------------------------------------------------------- */
+
+/* Reads the children's states from shared memory, and sets scheduler->input.fetch.demand, which
+ * determines the size of the next fetch. Call it in each iteration of the worker's loop. */
+void jobq__demand_refresh(jobq__scheduler *scheduler);
+/* Whether the child can take the fetched job, either to start it now or after its running jobs. */
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
                           const jobq__inflight *inflight);
+
+/* ---- the state of one child ------------------------------------------------------------------ */
+
+/* Whether the child is running and not about to exit. */
+bool jobq__child_is_live(const jobq__child_state *child);
+/* Returns how many jobs the child can run at once: the option async_concurrency if its current jobs
+ * are async, and otherwise 1. */
+size_t jobq__demand_concurrency(const jobq__child_state *child);
+/* Returns the number of the child's jobs, running or waiting. That includes jobs that it will
+ * receive as soon as their start has been recorded in the store (write_ahead.h). */
+size_t jobq__demand_load(const jobq__child_state *child);
+/* Returns how many jobs wait in the child behind the running ones. */
+size_t jobq__demand_queued(const jobq__child_state *child);
+/* Whether the child has been full for so long (30 ms plus two round trips to the store) that a
+ * further job would probably not start soon. No more jobs are queued in such a child. */
+bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child);
+/* Whether the child is being emptied for an exclusive job; see `draining` above. */
+bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child);
 
 #endif

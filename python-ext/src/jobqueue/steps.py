@@ -12,17 +12,12 @@ An undo reverses its step if the job is cancelled or gives up, which means that 
 does not catch a step's failure. For each undo, newest first, the handler runs again up to that
 step, and the undo is called in place of the step's function.
 
-A step with a function has three stages:
+Start reading at StepMethods, near the end, which has the public methods. Before it come the state
+of a run, the support for asyncio, and the two kinds of steps: those that call a function (Step),
+and those that wait for a time, a signal or child jobs (_Wait).
 
-1. Step._begin() asks the C library for the step's state, an _Outcome.
-2. _execute() calls the function or the undo if that state asks for it, and stores what happened.
-3. Step._result_of() returns the stored result, or raises the stored failure.
-
-The _prepare_*() methods return the blocking write as a function, which async code runs in a thread.
-Sleeps, waits for signals and calls of child jobs use _Wait. The public methods are in StepMethods.
-
-An async handler can run steps concurrently, as in gather(book_flight(job), book_hotel(job)). Each
-of its asyncio tasks is called a branch (_branches.py).
+The C library stores the steps and decides which must run. Private methods of Job, such as
+job._step_begin(), are blocking calls of that library.
 """
 from __future__ import annotations
 
@@ -84,8 +79,11 @@ K = TypeVar("K")
 Undo = Callable[..., object]
 
 # The step whose function the calling code is part of.
-_enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("step", default=None)
-# Concurrent jobs share these threads. A worker process has as many store connections for steps.
+_enclosing_step: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar(
+    "step", default=None
+)
+# Async handlers make their blocking calls in threads, which are given to jobs in rotation. A worker
+# process has one store connection for each of these threads.
 _THREAD_COUNT = 8
 _thread_numbers = itertools.cycle(range(_THREAD_COUNT))
 # Seconds after an async step's timeout at which the worker ends the run, if the step still runs.
@@ -96,6 +94,9 @@ _FUNCTION_OPTIONS = "tries", "backoff", "timeout"
 class _DjangoTask(Protocol):
     def get_backend(self) -> Any:
         ...
+
+
+# ---- the state of a step and of a run --------------------------------------------------------
 
 
 class _Outcome(NamedTuple):
@@ -132,11 +133,16 @@ class _Run:
 
     def __init__(self, thread: int = 0) -> None:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
-        self.branches = Branches(self.running)
-        self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
-        self.retried_error: Exception | None = None  # of a step that awaits its next try
+        self.branches = Branches(self.running)  # the handler's asyncio tasks
+        self.active_waits = 0  # the calls of _Wait.arun() that have not yet returned or raised
+
+        # If a step or undo raises and has tries left, the handler sees only Suspended. The real
+        # exception is kept here, so that the worker can report it when the run ends.
+        self.retried_error: Exception | None = None
         self.has_failed_undo = False  # retried_error comes from an undo, and is not logged yet
-        self.invalid_value: str | None = None  # the message of an InvalidStepValue that was raised
+        # Set once InvalidStepValue was raised because a step's result could not be stored.
+        self.unstored_result_message: str | None = None
+
         # Makes a blocking call in this run's thread. Django's immediate backend replaces it.
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
         self.in_thread = functools.partial(_in_thread, thread)
@@ -158,13 +164,14 @@ def take_retried_error(job: Job) -> Exception | None:
 
 
 def has_failed_undo(job: Job) -> bool:
+    """Whether an undo has raised in this run and will be retried."""
     return _Run.of(job).has_failed_undo
 
 
 def check_undos(job: Job) -> JobUndone | UndoFailed | None:
-    """Returns the error with which the job must fail because of its undos, or None.
+    """Returns the final error of a job whose undoing has ended, and None for any other job.
 
-    It is JobUndone if all have run, and UndoFailed if they cannot continue.
+    It is JobUndone if all undos have run, and UndoFailed if they cannot continue.
     """
     if (end := job._check_undos()) is None:
         return None
@@ -177,6 +184,7 @@ def check_undos(job: Job) -> JobUndone | UndoFailed | None:
 
 
 def _check_no_transaction(name: str, consequence: str) -> None:
+    """Raises inside a transaction, whose rollback would lose work that is stored as done."""
     if Transactions.active and (connection := Transactions.active.find_open()):
         raise UncommittedTransaction(
             f'the step "{name}" {consequence} while a transaction is open on {connection}; '
@@ -187,7 +195,8 @@ def _check_no_transaction(name: str, consequence: str) -> None:
 def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[str, Any]]:
     """Raises if the step may not begin here, or has an option that is not `allowed`.
 
-    Returns the job and the options of `owner`, which is a Job or the result of using().
+    `owner` is the object whose step method was called: a Job, or the result of job.using(...).
+    Returns the job, and the options that using() has set, if any.
     """
     job, options = (owner.job, owner.options) if isinstance(owner, _Using) else (owner, {})
     for option in options.keys() - allowed:
@@ -195,14 +204,21 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
             f'"{option}" does not apply to the step "{name}"; step() accepts tries, backoff '
             "and timeout, and call() and call_all() accept within and, for an undo, those three"
         )
-    if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
+    if (outer := _enclosing_step.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
     # An earlier step succeeded, but its result could not be stored. A handler that has caught that
     # error may take it for a failure, so it must not go on to steps that compensate for it.
-    if message := _Run.of(job).invalid_value:
+    if message := _Run.of(job).unstored_result_message:
         raise InvalidStepValue(message)
     _check_no_transaction(name, "cannot begin")
     return job, options
+
+
+# ---- concurrent steps in async handlers ------------------------------------------------------
+
+# An async handler can run steps concurrently, as in gather(book_flight(job), book_hotel(job)). Each
+# of its asyncio tasks is called a branch (_branches.py). An exception in one branch must not end
+# the run while another is in the middle of a step, whose result would be lost.
 
 
 @functools.cache
@@ -222,6 +238,7 @@ async def _in_thread(number: int, call: Callable[[], R]) -> R:
 
 @contextmanager
 def _counted_as_running(job: Job) -> Iterator[None]:
+    """Makes let_running_steps_finish() wait for the end of this block."""
     running, finished = _Run.of(job).running, asyncio.get_running_loop().create_future()
     running.add(finished)
     try:
@@ -254,7 +271,7 @@ def with_branches(handler: Callable[..., Any]) -> Callable[[Job, Any], Any]:
             with run.branches.tracked(job):
                 return await await_result(awaitable)
         finally:
-            if inspect.iscoroutine(awaitable):  # it has not started after an error of the store
+            if inspect.iscoroutine(awaitable):  # avoids "never awaited" after a store error
                 awaitable.close()
 
     def call(job: Job, payload: Any) -> Any:
@@ -281,11 +298,15 @@ async def _wait_before_raising(job: Job, error: BaseException) -> None:
 def _begin_in_branch(job: Job, begin: Callable[..., R], *args: Any) -> R:
     """Returns begin(*args), the C library's call that begins a step of any kind.
 
-    An asyncio task that gets this far has caught the failures of its earlier steps, which is
-    recorded first.
+    The library must know whether the handler has caught the failure of an earlier step. Each
+    failure is therefore recorded with note_failure() when it is raised. A branch that goes on to
+    another step must have caught it, which begin_step() tells the library.
     """
     _Run.of(job).branches.begin_step(job)
     return begin(*args)
+
+
+# ---- conversions for the C library -----------------------------------------------------------
 
 
 def _outcome_or_suspend(name: str, fields: tuple[Any, ...]) -> _Outcome:
@@ -312,6 +333,18 @@ def _code_of(error: Exception) -> int | str | None:
             if isinstance(code, int) and code.bit_length() < 64:
                 return int(code)
     return None
+
+
+# ---- steps that call a function --------------------------------------------------------------
+
+# Such a step has three stages:
+#
+# 1. Step._begin() asks the C library for the step's state, an _Outcome.
+# 2. _execute() calls the function or the undo if that state asks for it, and stores what happened.
+# 3. Step._result_of() returns the stored result, or raises the stored failure.
+#
+# Storing is a blocking call. The _prepare_*() methods therefore return it as a function, which sync
+# code calls directly and async code runs in a thread.
 
 
 class Step(Generic[C]):
@@ -346,9 +379,10 @@ class Step(Generic[C]):
         `decode_children`, which turns the outcomes of the child jobs into Step.result.
         """
         self.name, self.key, self.result, self.cursor = name, "", None, None
-        self._job, self._options, self._handle = job, options, -1
+        self._job, self._options, self._handle = job, options, -1  # _running() sets the handle
         self._function = function
         self._is_undoing = False
+        # Converts the result to and from its stored form, by the function's return annotation.
         self._result_conversion: Any = function and function.result_conversion()
         self._decode_result: Callable[[Any], Any] = (
             decode_children or self._result_conversion.decode
@@ -406,16 +440,18 @@ class Step(Generic[C]):
         if begun.state == "undo":
             self._is_undoing = True
         function = self._function_or_undo()
-        if conversion := function.cursor:  # set only if the function takes the Step
+        # function.cursor converts the cursor. It is set only if the function takes this Step as a
+        # parameter, without which it cannot read these attributes.
+        if conversion := function.cursor:
             self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
 
         # The function may not begin steps, so the asyncio tasks that it creates are not branches.
-        token, branch_token = _enclosing.set(self), current_branch.set(None)
+        token, branch_token = _enclosing_step.set(self), current_branch.set(None)
         try:
             yield function
         finally:
-            _enclosing.reset(token)
+            _enclosing_step.reset(token)
             current_branch.reset(branch_token)
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
@@ -455,7 +491,7 @@ class Step(Generic[C]):
             options = {**options, "backoff": error.seconds}
         texts = tuple(map(_c_string, describe_error(error)))  # class, message, location, trace
         is_final = not may_retry(job, error)
-        if timed_out:
+        if timed_out:  # "timed_out" replaces the class, and the step may be retried
             texts, is_final = (b"timed_out", *texts[1:]), False
 
         def store() -> _Outcome:
@@ -463,10 +499,10 @@ class Step(Generic[C]):
                 fields = job._step_failed(self._handle, texts, _code_of(error), is_final, options)
             except (LeaseLost, RuntimeError):  # the job was interrupted or has already ended
                 raise error from error.__cause__
-            if _Outcome(*fields).state == "suspended":
+            if _Outcome(*fields).state == "suspended":  # the step has tries left
                 self._note_retry(error)
-            # The library also suspends the job after the step's last try. The handler then gets
-            # StepFailed in a fresh run, in which it can compensate.
+            # After the last try, the state is "failed", but the library suspends the job then too.
+            # This run therefore ends, and the handler gets StepFailed in the next one.
             return _outcome_or_suspend(self.name, ("suspended",) if job.is_suspended() else fields)
 
         context = contextvars.copy_context()  # log handlers such as Sentry's read it
@@ -485,7 +521,7 @@ class Step(Generic[C]):
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
         if outcome.state == "done":
             if outcome.error_message:
-                _Run.of(self._job).invalid_value = outcome.error_message
+                _Run.of(self._job).unstored_result_message = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
         _Run.of(self._job).branches.note_failure(outcome.handle)
@@ -498,7 +534,8 @@ class Step(Generic[C]):
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
         """Encodes a result or cursor now, and returns a function that passes it to write()."""
         with self._as_invalid_step_value(Exception):  # a class's own conversion may raise anything
-            # Later runs get the stored value, so a tuple, for example, must not become a list.
+            # keeps_types applies only to this encode(). Later runs get the stored value in place of
+            # the original, so a tuple, for example, must not become a list.
             context = contextvars.copy_context()
             context.run(keeps_types.set, True)
             stored = context.run(conversion.encode, value)
@@ -548,6 +585,7 @@ def _execute(step: Step[Any], begun: _Outcome) -> _Outcome:
 
 
 async def _aexecute(step: Step[Any], begun: _Outcome) -> _Outcome:
+    """_execute() for asyncio. It also applies the step's timeout."""
     if begun.state not in ("running", "undo"):
         return begun
     timeout = asyncio.timeout(step._timeout)
@@ -577,6 +615,9 @@ async def _concurrent_step(job: Job) -> AsyncIterator[_Run]:
         raise
 
 
+# ---- steps that wait -------------------------------------------------------------------------
+
+
 class _Wait(NamedTuple):
     """A step that suspends the job: a sleep, a wait for a signal, or a call of child jobs.
 
@@ -597,16 +638,16 @@ class _Wait(NamedTuple):
 
     async def arun(self) -> Any:
         run = _Run.of(self.job)
-        is_concurrent = run.waits > 0
+        overlaps_other_wait = run.active_waits > 0
 
         def begin() -> Any:
             # A job can wait for only one thing at a time. If another wait has just suspended it,
             # _reject_wait() raises and makes the job fail permanently.
-            if is_concurrent and self.job.is_suspended() and not self.job.is_undoing():
+            if overlaps_other_wait and self.job.is_suspended() and not self.job.is_undoing():
                 self.job._reject_wait(self.name)
             return _begin_in_branch(self.job, self.begin)
 
-        run.waits += 1
+        run.active_waits += 1
         try:
             begun = await run.in_thread(begin)
             if self.undoable:
@@ -620,7 +661,7 @@ class _Wait(NamedTuple):
             await run.in_thread(lambda: None)
             raise
         finally:
-            run.waits -= 1
+            run.active_waits -= 1
 
 
 def _in_seconds(duration: Any) -> Any:
@@ -643,6 +684,7 @@ def _sleep(owner: Any, name: str, seconds: Seconds) -> _Wait:
 
 
 def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type: Any) -> _Wait:
+    """Returns a _Wait whose result is the name and value of the first of the signals to arrive."""
     if isinstance(signals, str) or not (names := list(signals)):
         raise ValueError(f"names: expected a list of at least one signal name, got {signals!r}")
     if isinstance(signals, set | frozenset):  # its order differs between processes
@@ -660,6 +702,9 @@ def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type:
         return names[signal_index], conversion.decode(outcome.value)
 
     return _Wait(job, names[0], lambda: job._wait_for(names, _not_negative(timeout)), finish)
+
+
+# ---- steps that wait for child jobs ----------------------------------------------------------
 
 
 def _child_message(target: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -740,9 +785,9 @@ def _call(
             return results[0]
         return {key: results[key] for key in in_given_order if key in results}
 
-    prepared = tuple(messages.values())
+    jobs_to_push = tuple(messages.values())
     # The library compares these bytes to detect that an earlier run had other keys.
-    identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
+    encoded_keys = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     options = dict(options)
     within = _not_negative(options.pop("within", None))
     step: Step[Any] = Step(job, name, options, None, undo, is_async, decode_children=decode)
@@ -750,7 +795,7 @@ def _call(
 
     def begin() -> _Outcome:
         fields, fields_of_children = job._call(
-            name, prepared, identity, within, step._options, undoable
+            name, jobs_to_push, encoded_keys, within, step._options, undoable
         )
         outcomes = [_Outcome(*child) for child in fields_of_children]
         return _outcome_or_suspend(name, fields)._replace(has_result=True, result=outcomes)
@@ -763,6 +808,9 @@ def _call(
         return results if is_mapping or is_single else list(results.values())
 
     return _Wait(job, name, begin, finish, undoable)
+
+
+# ---- the public methods ----------------------------------------------------------------------
 
 
 class StepMethods:

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The first schema version. Times are milliseconds since the Unix epoch, by the server's clock.
+-- The tables of the first schema version, for jobs, workers, operators' settings, retention,
+-- capacity, metrics and the coordinator. Times are milliseconds since the Unix epoch, by the
+-- server's clock.
 --
 -- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
 -- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.
@@ -11,19 +13,30 @@
 -- tenant, is "blocked" until the coordinator "admits" it, that is, lets it run. Names in braces are
 -- constants (queries/common.sql).
 
+-- ---- jobs ---------------------------------------------------------------------------------------
+
+-- One row per job, from its push to its deletion.
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    -- 0 ready, 1 rescued (ready again after its worker died), 2 delayed, 3 done, 4 dead, 5
-    -- successor (see key_state), 6 blocked. From 16 up, the job is reserved, and the value is its
-    -- worker's key, jobqueue_worker.worker.
+    -- One of:
+    --   0    ready
+    --   1    rescued: ready again after its worker died
+    --   2    delayed
+    --   3    done
+    --   4    dead: failed for good, or cancelled
+    --   5    successor: waits for another job's unique key (see key_state)
+    --   6    blocked
+    --   16+  reserved by the worker that has this number in jobqueue_worker.worker
     state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
-    -- Jobs are delivered in ascending order of rank: by priority, and admitted jobs first. It is 2
-    -- * (9 - priority), plus 1 unless the job is admitted.
+    -- Lower ranks are delivered first. Each priority has two: 0 and 1 for priority 9, down to 18
+    -- and 19 for priority 0. A job that the coordinator has admitted gets the lower of the two.
     `rank`          TINYINT NOT NULL DEFAULT 19,
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
-    -- 1 if the job owns its unique_key. 2 if it is a successor: a job that was pushed while the
-    -- owner was reserved, and waits for the key. The owner then has has_successor set.
+    -- A unique_key prevents duplicates, and the job that owns it has key_state 1. While that job is
+    -- reserved, one more job with the key can be pushed, to run after it. This "successor" has
+    -- key_state 2, and the owner gets has_successor. The index jobqueue_job_unique allows one of
+    -- each, and ignores the other jobs, which have NULL.
     key_state       TINYINT,
     has_successor   TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job has rows in jobqueue_attachment.
@@ -43,7 +56,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- its id prevents duplicates). NULL means 0, and takes no space.
     tracked         TINYINT,
     dedup_ms        BIGINT,
+    -- With `name`, this selects the handler.
     version         INT NOT NULL DEFAULT 1,
+
     -- A random number that identifies the current reservation; 0 unless the job is reserved.
     nonce           BIGINT NOT NULL DEFAULT 0,
     -- Counts reservations like `deliveries`, but is never reset. Handlers use it as a fencing
@@ -62,6 +77,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,
     snoozed_for     BIGINT NOT NULL DEFAULT 0,
+
     available_at    BIGINT NOT NULL,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.
@@ -77,11 +93,13 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     died_at         BIGINT NOT NULL DEFAULT 0 CHECK (died_at >= 0),
     -- When a dead job expires; NULL keeps it indefinitely.
     keep_until      BIGINT,
+
     id              VARBINARY(128) NOT NULL,
     -- Internal queues, which hold the jobs that run `failed` callbacks, have the prefix 0x01.
     queue           VARBINARY(129) NOT NULL,
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),
+    -- LANE_MAX is the maximum length of a stored group name.
     group_name      VARBINARY({LANE_MAX}),
     -- Sorts blocked jobs by group within the index jobqueue_job_state, which saves a second index.
     -- It is empty for other jobs. A blocked job of the group acme has acme plus a zero byte. A job
@@ -90,6 +108,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- If the job is delayed to wait for a value, such as a signal from the application: the name of
     -- that value in jobqueue_attachment. Writing the value ends the delay.
     awaited         VARBINARY(255),
+    -- The encoded options that only workers read, such as `tries`. `body` is the payload.
     header          LONGBLOB,
     body            LONGBLOB,
     error           LONGBLOB,
@@ -97,6 +116,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     history         LONGBLOB,
     -- The job's progress or return value.
     result          LONGBLOB,
+
     UNIQUE KEY jobqueue_job_id (id),
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
     KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
@@ -121,6 +141,10 @@ CREATE TABLE IF NOT EXISTS jobqueue_attachment (
     PRIMARY KEY (job, name)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
+-- ---- workers ------------------------------------------------------------------------------------
+
+-- One row per worker. A worker keeps renewing its lease, which covers all of its reserved jobs. If
+-- the lease expires, those jobs are rescued.
 CREATE TABLE IF NOT EXISTS jobqueue_worker (
     -- The key that jobqueue_job.state_or_worker refers to (see worker_add in queries/lease.sql).
     worker           BIGINT NOT NULL PRIMARY KEY,
@@ -130,8 +154,10 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
     lease            BIGINT NOT NULL CHECK (lease < 1 << 61),
     -- 1 if jobs were rescued from this worker since its last renewal.
     rescued          TINYINT NOT NULL DEFAULT 0,
-    -- The lease tokens of the running jobs, 24 bytes each.
+    -- Identifies the jobs that have started, with 24 bytes each. They count as crashed if the lease
+    -- expires.
     running          LONGBLOB,
+    -- The worker's description of itself. Lists, such as `queues`, have one item per line.
     host             VARBINARY(255),
     pid              BIGINT NOT NULL DEFAULT 0,
     queues           LONGBLOB,
@@ -144,7 +170,10 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
     UNIQUE KEY jobqueue_worker_id (id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- At most one row, with id 1. The comment of this table records the schema version (schema.c).
+-- ---- operators' settings ------------------------------------------------------------------------
+
+-- At most one row, with id 1, which workers watch to learn of requests. The table's SQL COMMENT
+-- also records the schema version (schema.c).
 CREATE TABLE IF NOT EXISTS jobqueue_control (
     id              TINYINT NOT NULL PRIMARY KEY,
     -- Incremented by every pause, resume, restart and cancel request.
@@ -162,15 +191,22 @@ CREATE TABLE IF NOT EXISTS jobqueue_pause (
     attribution VARBINARY(1024)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The dead jobs that have a retention period.
+-- ---- retention ----------------------------------------------------------------------------------
+
+-- The dead jobs that have a retention period, in the order in which they are to be deleted. Both
+-- columns are copies from jobqueue_job.
 CREATE TABLE IF NOT EXISTS jobqueue_expiry (
     keep_until BIGINT NOT NULL,
     seq        BIGINT NOT NULL,
     PRIMARY KEY (keep_until, seq)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The maximum number of jobs in each queue. In the row with the empty name, capacity is a version
--- number that changes with any other row.
+-- ---- capacity -----------------------------------------------------------------------------------
+
+-- The maximum number of jobs in each queue.
+--
+-- Connections cache which queues have a capacity. So that they notice changes, one special row has
+-- the empty queue name. Its `capacity` is a version number for the whole table.
 CREATE TABLE IF NOT EXISTS jobqueue_capacity (
     queue     VARBINARY(129) NOT NULL PRIMARY KEY,
     -- 0 means that the limit was removed.
@@ -179,13 +215,17 @@ CREATE TABLE IF NOT EXISTS jobqueue_capacity (
     remaining BIGINT NOT NULL DEFAULT 0
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each push to a limited queue since the queue was last counted.
+-- One row for each push to a queue with a capacity, since that queue was last counted. If
+-- `remaining` is 100 and these rows add up to 30, at least 70 more jobs fit. Most pushes thus need
+-- neither count the jobs nor lock a shared counter (capacity.c).
 CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     id    BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue VARBINARY(129) NOT NULL,
     added BIGINT NOT NULL CHECK (added BETWEEN 0 AND 1 << 47),
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- ---- metrics ------------------------------------------------------------------------------------
 
 -- The activity log: metrics, recent jobs and past backlogs. The meaning of the label and the
 -- numbers depends on `kind`; see the C type jobq_activity.
@@ -205,6 +245,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_activity (
     KEY jobqueue_activity_at (kind, at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
+-- ---- the coordinator ----------------------------------------------------------------------------
+
 -- The state of a queue's coordinator. Its first run creates the row.
 CREATE TABLE IF NOT EXISTS jobqueue_coordinator (
     queue         VARBINARY(128) NOT NULL PRIMARY KEY,
@@ -213,11 +255,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_coordinator (
     claimed_until BIGINT NOT NULL,
     -- When the coordinator must next run; 0 means never.
     wake_at       BIGINT NOT NULL DEFAULT 0,
-    -- JOBQ_QUEUE_*.
+    -- JOBQ_QUEUE_* flags, which tell workers, for example, that the queue has a limit.
     flags         SMALLINT NOT NULL DEFAULT 0
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- The coordinator's data, which the driver does not interpret.
+-- The coordinator's data: limits and their counts, schedules, batches and chains.
 CREATE TABLE IF NOT EXISTS jobqueue_kv (
     queue VARBINARY(128) NOT NULL,
     name  VARBINARY(512) NOT NULL,
@@ -236,11 +278,13 @@ CREATE TABLE IF NOT EXISTS jobqueue_journal (
     -- in group_name. The index therefore sorts arrivals by group, and all other entries by age.
     arrival_group VARBINARY({LANE_MAX}) NOT NULL DEFAULT '',
     group_name    VARBINARY({LANE_MAX}),
+    -- For a change of one job: its `admission` before and after, what happened, and its `reason`.
     old_admission TINYINT NOT NULL DEFAULT 0,
     new_admission TINYINT NOT NULL DEFAULT 0,
     event         TINYINT NOT NULL DEFAULT 0,
     reason        TINYINT NOT NULL DEFAULT 0,
     job_count     BIGINT NOT NULL DEFAULT 0,
+    -- A number that the driver only hands back to the coordinator.
     mark          BIGINT NOT NULL DEFAULT 0,
     job_id        VARBINARY(128),
     header        LONGBLOB,

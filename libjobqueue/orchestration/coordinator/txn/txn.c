@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * A client-side transaction on the ordered key-value map in which a queue keeps its limits,
- * schedules and flows.
+ * schedules and flows (chains, batches and graphs of jobs). It has three stages:
  *
- * Reads are batched and cached: callers prefetch the keys that they will need, and the first
- * jobq__txn_get reads them all in one round trip. Writes are collected in memory, and
- * jobq__txn_commit sends them as one atomic store call. The same commit can push jobs, append
- * messages to the queue's event log, and "move" (reorder) or "admit" (make ready) jobs that wait
- * for a limit. txn.h documents each function.
+ * 1. Take the queue's "claim", a lock with a random token and an expiry time.
+ * 2. Read and write keys. Callers prefetch the keys that they will need, and the first
+ *    jobq__txn_get reads them all in one round trip. Values are cached, and writes stay in memory.
+ * 3. Commit: one atomic store call applies the writes and releases the claim. It fails if another
+ *    process has taken the claim since.
  *
- * Isolation comes from the queue's "claim", a lock with a random token and an expiry time. A commit
- * fails if another process has taken the claim since.
+ * jobq__txn_run wraps these stages around a callback, and repeats them after a conflict. txn.h has
+ * an example and documents each function.
  *
  * A slice with a NULL pointer is "absent", and stands for a key that does not exist. The first
  * error is kept in txn->error, and later reads and the commit then do nothing.
@@ -31,9 +31,15 @@ enum {
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
 };
 
-/* jobq__txn_run waits for other processes for RUN_WAIT_MS. It then takes the claim by force,
- * because busy workers could otherwise keep it among themselves. */
-enum { RUN_CLAIM_MS = 1000, RUN_WAIT_MS = 100, RUN_TIMEOUT_MS = 10000, RUN_MAX_PAUSE_MS = 16 };
+/* The timing of jobq__txn_run. */
+enum {
+    RUN_CLAIM_MS = 1000, /* when its claim expires */
+    /* How long it waits for the claim before taking it by force. Busy workers could otherwise keep
+     * the claim among themselves. */
+    RUN_WAIT_MS = 100,
+    RUN_TIMEOUT_MS = 10000, /* when it gives up */
+    RUN_MAX_PAUSE_MS = 16   /* the longest sleep between two tries */
+};
 
 /* A cached key. It is in a hash table, and may be in the lists of keys to read and to write. */
 typedef struct jobq__txn_item {
@@ -42,6 +48,8 @@ typedef struct jobq__txn_item {
     bool is_known;   /* kv.value is valid, because it was read or written */
     bool is_changed; /* the commit must write it */
 } item;
+
+/* ---- setup and errors ------------------------------------------------------------------------ */
 
 void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue)
 {
@@ -64,6 +72,8 @@ void jobq__txn_fail(jobq__txn *txn, int rc)
         txn->error = rc;
 }
 
+/* Fails the transaction because its input, a timer or an event, cannot be decoded. The input is
+ * then set aside for a later retry (aside.h), with the message "it is damaged or ...". */
 void jobq__txn_fail_input(jobq__txn *txn)
 {
     if (txn->error)
@@ -72,6 +82,8 @@ void jobq__txn_fail_input(jobq__txn *txn)
     txn->error = jobq__error_set(JOBQ_EPROTO, "it " JOBQ__IS_UNREADABLE);
 }
 
+/* Forgets the error, the changes and the cache, but keeps the claim. Nothing is freed, because
+ * txn->batch owns the memory until jobq__txn_free. */
 void jobq__txn_rollback(jobq__txn *txn)
 {
     txn->error = 0;
@@ -120,6 +132,9 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn)
     return &txn->batch.arena;
 }
 
+/* ---- building keys and values ---------------------------------------------------------------- */
+
+/* Returns an empty buffer in which to build a key or value. jobq__txn_encoded then copies it. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn)
 {
     jobq__buf_reset(&txn->scratch);
@@ -133,6 +148,7 @@ jobq_slice jobq__txn_encoded(jobq__txn *txn)
     return jobq__txn_copy(txn, jobq__slice(txn->scratch.p ? txn->scratch.p : "", txn->scratch.n));
 }
 
+/* Like jobq__txn_encoded, but first appends a format version and a checksum. */
 jobq_slice jobq__txn_sealed(jobq__txn *txn)
 {
     jobq__record_seal(&txn->scratch, /* start */ 0);
@@ -151,6 +167,7 @@ jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name)
     return jobq__slice(key, name.n + 1);
 }
 
+/* Returns the smallest key that sorts after `key`. */
 jobq_slice jobq__txn_key_after(jobq__txn *txn, jobq_slice key)
 {
     jobq__buf *next = jobq__txn_encoder(txn);
@@ -266,7 +283,7 @@ static int execute_read(jobq__txn *txn, jobq_kv_read *read)
     for (size_t i = 0; i < read->range_count; i++)
         read->ranges[i] = *txn->unread_ranges[i];
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, read));
-    if (!txn->error && !read->claim_refused) /* otherwise nothing was read */
+    if (!txn->error && !read->claim_refused) /* without the requested claim, nothing is read */
         cache_read_results(txn, read);
     return txn->error;
 }
@@ -282,6 +299,8 @@ int jobq__txn_fetch(jobq__txn *txn)
     return execute_read(txn, &read);
 }
 
+/* Iterates over a range of keys. `page` is empty at the first call, and has the previous page at
+ * later calls. Returns false at the end or after an error. */
 bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page)
 {
     if (page->count > 0) {
@@ -305,6 +324,7 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
     return found->kv.value;
 }
 
+/* Reads waiting jobs, rather than keys, into each range. The jobs are not reserved. */
 void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies)
 {
     for (size_t done = 0; done < count && !txn->error; done += JOBQ_KV_MAX_ITEMS) {
@@ -321,6 +341,14 @@ void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool 
         ranges[i].count = 0;
 }
 
+/* ---- running under the claim ----------------------------------------------------------------- */
+
+/* Takes the claim and reads the prefetched keys, in one round trip. Returns 1 on success, 0 if
+ * another process has the claim, or an error code.
+ *
+ * Two properties of the queue come with the claim: its flags (such as whether it has a limit), and
+ * wake_at_ms, the time at which a worker must next process its timers. The caller may change them
+ * for the commit. The stored_ copies are for a rollback. */
 int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
 {
     read->claim = (int64_t)(jobq__rng_u64() >> 1) | 1; /* positive, and never 0 */
@@ -351,7 +379,8 @@ static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
 }
 
 /* Commits, or releases the claim if the changes cannot be applied. `claim_read` is the read that
- * took the claim. The result is that of run_once. */
+ * took the claim. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST, which here stands for any
+ * conflict after which the transaction should be repeated. */
 static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
 {
     bool may_have_failed_condition;
@@ -363,7 +392,9 @@ static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
     } else {
         rc = jobq__txn_commit(txn);
     }
-    if (rc == JOBQ_EBUSY && txn->commit.no_wait) { /* another transaction has locked a row */
+
+    /* The commit has met a locked database row, and was told not to wait for it. */
+    if (rc == JOBQ_EBUSY && txn->commit.no_wait) {
         jobq__error_clear();
         rc = JOBQ_COMMIT_CLAIM_LOST;
     }
@@ -390,9 +421,9 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
     change(txn, user_data);
 
-    /* wake_at_ms is when workers must next process the queue's timers. An idle worker may not
-     * notice that it has changed to another future time. Setting it to now wakes a worker, which
-     * then computes the real time from the timers. */
+    /* Suppose that `change` has added a schedule that is due in a minute. An idle worker may not
+     * notice that wake_at_ms has changed to that future time. Setting it to now wakes a worker,
+     * which then computes the real time from the stored timers. */
     if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
         txn->wake_at_ms = txn->now_ms;
     return commit_or_release(txn, &read);
@@ -458,8 +489,9 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
     txn->bytes += value.n;
 }
 
-/* An "extension" holds the fields that a later version of the library has added to a record. This
- * copies it from the old value to the new one, so that an older process does not drop them. */
+/* Like jobq__txn_put, but safe during a rolling upgrade. A later version of the library may have
+ * added fields (an "extension") to the old value. They are copied to the new value, so that this
+ * process does not drop them. */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record)
 {
     const item *found = find_or_add_item(txn, key);
@@ -481,6 +513,8 @@ void jobq__txn_delete(jobq__txn *txn, jobq_slice key)
     jobq__txn_put(txn, key, jobq__slice(NULL, 0));
 }
 
+/* ---- jobs and events in the same commit ------------------------------------------------------ */
+
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push)
 {
     jobq__buf_add(&txn->pushes, push, sizeof(*push));
@@ -488,6 +522,7 @@ void jobq__txn_push(jobq__txn *txn, const jobq_push *push)
     txn->bytes += push->header.n + push->body.n;
 }
 
+/* Adds a message to the queue's event log. */
 void jobq__txn_append(jobq__txn *txn, jobq_slice message)
 {
     jobq__buf_add(&txn->messages, &message, sizeof(message));
@@ -495,18 +530,23 @@ void jobq__txn_append(jobq__txn *txn, jobq_slice message)
     txn->bytes += message.n;
 }
 
+/* Gives a job a new position among those that wait for a limit. */
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move)
 {
     jobq__buf_add(&txn->moves, move, sizeof(*move));
     txn->commit.move_count++;
 }
 
+/* Makes jobs that wait for a limit ready to run. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 {
     jobq__buf_add(&txn->admissions, admission, sizeof(*admission));
     txn->commit.admission_count++;
 }
 
+/* ---- committing ------------------------------------------------------------------------------ */
+
+/* Adds the writes, pushes and messages of `other`, so that one commit applies both. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
 {
     const jobq_push *pushes = (const void *)other->pushes.p;
@@ -525,8 +565,8 @@ void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
         jobq__txn_append(txn, messages[i]);
 }
 
-/* The thresholds are fractions of the limits, because callers check only between pieces of work,
- * each of which may add many changes. */
+/* Whether the caller may add more work to this commit. The thresholds are fractions of the size
+ * limits, because callers check only between pieces of work, each of which may add many changes. */
 bool jobq__txn_has_room(const jobq__txn *txn)
 {
     return txn->commit.write_count < JOBQ_KV_MAX_KEYS / 4 &&

@@ -2,12 +2,11 @@
 # mypy: disable-error-code="import", allow-untyped-calls
 """The worker of a Django project, which runs its tasks and sends Django's task signals.
 
-It runs both Django tasks (@django.tasks.task) and native tasks (@jobqueue.task). The store is the
-database that holds the jobs, and a pool is a named set of processes with its own queues.
+It runs both Django tasks (@django.tasks.task) and native tasks (@jobqueue.task).
 
-After each job, the base class rolls back transactions that are left open in the main thread (see
-jobqueue/_transactions.py). Async tasks query the database in other threads, whose connections
-_with_own_connections() closes.
+DjangoWorker reads the backend's settings and registers a handler for each task. For a Django task,
+that is a _TaskRunner, at the end of this file. The functions in between validate the settings, send
+signals and look after Django's database connections.
 """
 from __future__ import annotations
 
@@ -46,6 +45,7 @@ from .signals import long_wait
 if TYPE_CHECKING:
     from .backend import Backend
 
+# Makes PostgreSQL check every second, during a query, whether the client is still there.
 # The WHERE clause sets the interval only if it is 0 (off), which keeps a configured value. It also
 # skips servers before PostgreSQL 14, where the setting does not exist and reads as NULL.
 _ENABLE_CONNECTION_CHECK = """
@@ -91,7 +91,7 @@ class DjangoWorker(Worker):
     def _set_pools(self, pools: dict[str, Any]) -> set[str]:
         """Configures the pools, and returns the names of the queues that they serve.
 
-        A pool that names no queues serves all of the worker's.
+        A pool is a named set of processes with its own queues, by default all of the worker's.
         """
         if not pools:
             return set()
@@ -112,7 +112,7 @@ class DjangoWorker(Worker):
             with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
                 self.handle(name, handler, failed=runner.failed, **options.handler)
-                if options.schedule:
+                if options.schedule:  # a recurring task; _core is the C library's worker
                     self._core.schedule(backend.message(django_task), options.schedule)
 
     def _register_native(self, task: Task[..., Any], options: dict[str, Any]) -> None:
@@ -127,7 +127,7 @@ class DjangoWorker(Worker):
         """Makes the stored concurrency and rate limits match LIMITS, and then runs the worker."""
         queues = queues or self._queues
         names = queues.split(",") if isinstance(queues, str) else queues
-        with suppress(StoreError):  # the worker may start before its store
+        with suppress(StoreError):  # the worker may start before the jobs' database
             remove_unlisted_limits(self.queue, self._limits, names)
         store_limits(self.queue, self._limits)
         _enable_health_checks()
@@ -135,11 +135,15 @@ class DjangoWorker(Worker):
         return super()._run_worker(queues, overrides, output)
 
 
+# ---- settings --------------------------------------------------------------------------------
+
+
 def _queues_of_tasks(backend: Backend, native_tasks: list[Task[..., Any]]) -> set[str]:
     """Returns the queues that the decorators of the backend's tasks and the native tasks name."""
     queues: set[str] = {
         task.queue_name for task in declared.values() if task.backend == backend.alias
     }
+    # _declared.fixed has those options of @jobqueue.task that do not depend on a call's arguments.
     queues |= {task._declared.fixed.get("queue", "default") for task in native_tasks}
     return queues
 
@@ -170,6 +174,9 @@ def _reporting_invalid_options(
     return setting("TASK_OPTIONS", task) if task in overrides else setting(f'the task "{task}"')
 
 
+# ---- the signal long_wait, for a queue whose jobs wait too long ------------------------------
+
+
 def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
     """Sends the signal long_wait. On an event loop, returns an awaitable that does so."""
     details = {"queue_name": event.queue, "wait": event.data["wait"], "backend": alias}
@@ -181,6 +188,9 @@ def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
 def _send_long_wait(sender: type, details: dict[str, Any]) -> None:
     close_old_connections()  # the child may have been idle for longer than CONN_MAX_AGE
     long_wait.send_robust(sender, **details)
+
+
+# ---- Django's database connections -----------------------------------------------------------
 
 
 def _enable_health_checks() -> None:
@@ -222,8 +232,10 @@ def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
 def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
     """Wraps an async function so that each call has its own database connections.
 
-    A call gets a thread for the ORM, as each ASGI request does. Its connections are closed
-    afterwards, and it raises UncommittedTransaction if it has left a transaction open.
+    After each job, Worker rolls back transactions that are left open, but only in the main thread.
+    Async tasks use the ORM in other threads. Each call therefore gets its own thread, as an ASGI
+    request does, whose connections are closed afterwards. The call raises UncommittedTransaction if
+    it has left a transaction open.
     """
 
     async def call(*args: Any, **kwargs: Any) -> Any:
@@ -253,6 +265,9 @@ def _close_own_connections() -> str | None:
         connections.close_all()
 
 
+# ---- running a Django task -------------------------------------------------------------------
+
+
 def _report_success(sender: type, pending_results: dict[Job, Any], event: Event) -> Any:
     """Sends task_finished for a successful task. On an event loop, returns an awaitable for that.
 
@@ -271,7 +286,7 @@ def _drop_django_log_event(event: dict[str, Any], hint: Any) -> dict[str, Any] |
 
 
 class _TaskRunner:
-    """The handler and the failure hook of one Django task.
+    """The handler and the `failed` callback of one Django task.
 
     Errors in signal receivers are only logged, because they must not repeat a finished task.
     """
@@ -339,7 +354,9 @@ class _TaskRunner:
         try:
             value = normalize_json(value)
         except (TypeError, ValueError) as error:
-            # A retry would repeat the task's work and fail in the same way.
+            # fail() prevents a retry, which would repeat the task's work and fail in the same way.
+            # That work has succeeded, so undo=False keeps its steps (job.step()) from being
+            # reversed.
             job.fail(error, undo=False)
             return None
         self.pending_results[job] = update(
