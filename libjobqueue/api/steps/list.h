@@ -14,15 +14,22 @@ typedef struct {
 } jobq__listed_step;
 
 typedef struct {
-    jobq_batch batch;         /* owns all memory of the list; batch.first is the job */
-    jobq__undos undos;        /* the state of the functions that compensate the steps */
+    jobq_batch batch;         /* the list's memory arena; batch.first is the job's record */
+    jobq__undos undos;        /* which steps can still be reversed, as a charge by a refund */
     jobq__listed_step *steps; /* in the order in which they began */
     size_t count;
 } jobq__step_list;
 
-/* Returns 0, JOBQ_ENOTFOUND or a store error. The caller frees list->batch in every case. */
+/* Reads the job `id` and its stored steps. Returns 0, JOBQ_ENOTFOUND or a store error. The caller
+ * frees list->batch in every case. */
 int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list);
-/* Sets info->has_pending_undo, and info->key to the step's idempotency key. */
+
+/* Fills in the two fields of `info` that depend on the rest of the job:
+ *
+ * - has_pending_undo: the step has a function that reverses it, which may yet have to run.
+ * - key: the idempotency key that the step can pass to a service such as a payment API.
+ *
+ * The steps in the list already have them. Call this for a running step that is not stored yet. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info);
 
 #endif

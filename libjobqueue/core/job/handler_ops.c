@@ -176,7 +176,7 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 
 int jobq__job_check_uninterrupted(const jobq_job *job)
 {
-    if (jobq__job_interruption(job) == JOBQ_INTERRUPT_NONE)
+    if (jobq__job_peek_interrupt(job) == JOBQ_INTERRUPT_NONE)
         return 0;
     return jobq__error_set_subject(
         JOBQ_ELEASE, job->id, strlen(job->id),

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Accessors of a reserved job, and its settlement: ending the attempt with an outcome. Operations
- * that involve the store are delegated to the job's owner (a worker or a caller of
- * jobq_queue_reserve) through jobq__job_ops.
+ * Implements jobq_job, the reserved job that a handler receives: its fields, its error, and its
+ * settlement, which ends the attempt with an outcome such as done or failed.
  *
- * The copy of a job that an event listener receives has no `ops`, and is read-only.
- *
- * A handler can be divided into steps, whose results are stored (jobqueue/steps.h). A step that
- * must wait suspends the job: this run of the handler ends, and a later one continues.
+ * Operations that involve the store are delegated through job->ops to the job's owner, a worker or
+ * a caller of jobq_queue_reserve. The copy of a job that an event listener receives has no `ops`,
+ * and is read-only.
  */
 #include "core/job/job.h"
 
@@ -142,7 +140,7 @@ int64_t jobq__job_store_now(const jobq_job *job)
 static int64_t remaining_ms(const jobq_job *job)
 {
     const int64_t since_ms =
-        job->limits_reset_mono_ms ? job->limits_reset_mono_ms : job->started_mono_ms;
+        job->timeout_reset_mono_ms ? job->timeout_reset_mono_ms : job->started_mono_ms;
     int64_t elapsed_ms = job->started_mono_ms ? jobq__clock_mono_ms() - since_ms : 0;
 
     if (job->policy.timeout_ms == 0)
@@ -209,7 +207,7 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
     return jobq__header_context(&job->header, i, key, key_n, value, value_n);
 }
 
-/* ---- the error ------------------------------------------------------------------------------- */
+/* ---- the error, and masking secrets in it ---------------------------------------------------- */
 
 /* Returns a copy with unprintable bytes escaped, truncated to `max` bytes. */
 static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
@@ -226,6 +224,7 @@ static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
     return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
 }
 
+/* Returns the text with "***" in place of decrypted secrets and sensitive payload values. */
 jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
 {
     return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
@@ -253,11 +252,13 @@ static bool add_hidden_value(void *job, jobq_slice value)
     return jobq_job_add_hidden_value(job, value);
 }
 
+/* Registers the values of all payload entries that the push has marked as sensitive. */
 void jobq__job_add_sensitive_values(jobq_job *job)
 {
     jobq__payload_visit_sensitive(&job->header, job->body, add_hidden_value, job);
 }
 
+/* Makes jobq_job_mask_message hide whole exception messages, and not just known secrets. */
 void jobq_job_hide_messages(jobq_job *job)
 {
     if (job)
@@ -292,6 +293,17 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
 }
 
 /* ---- settlement ------------------------------------------------------------------------------ */
+
+/* When a handler returns or throws, the worker or language binding makes two calls:
+ *
+ * 1. jobq_job_resolve_outcome (in the next section) corrects the outcome if the handler has caught
+ *    the exception that was meant to end it, such as a timeout.
+ * 2. jobq_job_settle applies what the library has noted during the run (override_outcome), and
+ *    passes the outcome to the job's owner.
+ *
+ * Most of those notes come from steps, the parts of a handler whose results are stored
+ * (jobqueue/steps.h). A step that must wait, for example to sleep for a day, suspends the job: this
+ * run of the handler ends, and a later one continues. */
 
 /* Returns 0 if the job can still be settled. `code` is the error for a job that is settled
  * already. */
@@ -379,6 +391,7 @@ static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *dela
     }
 }
 
+/* Notes that this run is over, and that the job continues after `delay_ms`. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
 {
     if (job->suspended)
@@ -400,6 +413,7 @@ void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason
     job->suspended = job->must_fail = true;
     job->forced_outcome = (uint8_t)outcome;
     job->forced_reason = reason;
+    /* jobq__job_apply_cause later replaces the handler's error with this one. */
     job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
     jobq_job_record_outcome(job, outcome, DEFAULT_DELAY);
 }
@@ -408,14 +422,14 @@ void jobq_job_reset_timeout(jobq_job *job)
 {
     if (!job || !job->ops)
         return;
-    job->limits_reset_mono_ms = jobq__clock_mono_ms();
-    if (job->ops->reset_limits)
-        job->ops->reset_limits(job);
+    job->timeout_reset_mono_ms = jobq__clock_mono_ms();
+    if (job->ops->reset_timeout)
+        job->ops->reset_timeout(job);
 }
 
 /* Called when a step was stored. The job has made progress, so its counts of failures, crashes and
  * releases start again, and so does its timeout. */
-void jobq__job_reset_limits(jobq_job *job)
+void jobq__job_reset_tries_and_timeout(jobq_job *job)
 {
     jobq__retry_reset_counters(&job->counters);
     job->has_reset_counters = true;
@@ -427,8 +441,9 @@ bool jobq_job_is_suspended(const jobq_job *job)
     return job && job->suspended;
 }
 
-/* Tells the worker which outcome to use if this process dies before jobq_job_settle. Nothing is
- * written to the store. */
+/* Tells the worker which outcome to use if this process dies before jobq_job_settle. For example, a
+ * handler that releases its job and then crashes in its cleanup code has still released it. Nothing
+ * is written to the store. */
 int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
@@ -496,6 +511,7 @@ static int check_renewable(jobq_job *job)
     return jobq__job_check_open(job, JOBQ_ELEASE);
 }
 
+/* Renews the lease, the job's time-limited reservation. */
 int jobq_job_extend(jobq_job *job)
 {
     const int rc = check_renewable(job);
@@ -503,6 +519,7 @@ int jobq_job_extend(jobq_job *job)
     return rc < 0 ? rc : job->ops->extend(job);
 }
 
+/* Keeps the lease from expiring. There is nothing to do under a worker that renews it anyway. */
 int jobq_job_keep_alive(jobq_job *job)
 {
     const int rc = check_renewable(job);
@@ -534,7 +551,7 @@ int jobq_job_interrupted(jobq_job *job)
 }
 
 /* Returns the timeout or stop request that this run was sent, even if it has been consumed. */
-int jobq__job_interruption(const jobq_job *job)
+int jobq__job_peek_interrupt(const jobq_job *job)
 {
     return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
                                                        : JOBQ_INTERRUPT_NONE;
@@ -555,7 +572,7 @@ static void set_timeout_error(jobq_job *job)
  * returned. */
 jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
-    const int interruption = jobq__job_interruption(job);
+    const int interruption = jobq__job_peek_interrupt(job);
     const bool returned_or_threw = outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED;
     const bool may_hide_interruption = returned_or_threw || outcome == JOBQ_OUTCOME_EXITED;
 
@@ -577,6 +594,8 @@ void jobq_job_set_cooperative(jobq_job *job)
     if (job)
         job->cooperative = true;
 }
+
+/* ---- for the job's owner --------------------------------------------------------------------- */
 
 void jobq_job_free(jobq_job *job)
 {

@@ -42,7 +42,7 @@ typedef struct {
 
     int (*extend)(jobq_job *job);         /* renews the lease, the job's time-limited reservation */
     int (*keep_alive)(jobq_job *job);     /* NULL if a worker renews the lease */
-    void (*reset_limits)(jobq_job *job);  /* restarts the job's timeout; may be NULL */
+    void (*reset_timeout)(jobq_job *job); /* restarts the job's timeout; may be NULL */
     bool (*is_lost)(const jobq_job *job); /* whether the lease was lost */
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
@@ -153,9 +153,9 @@ struct jobq_job {
     /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
     struct jobq__undo_run *undo_run;
 
-    /* Each stored step gives the job a new timeout and new tries (jobq__job_reset_limits). */
-    int64_t limits_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
-    bool has_reset_counters;      /* the counts of failures were reset in this run */
+    /* Each stored step gives the job a new timeout and new tries. */
+    int64_t timeout_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
+    bool has_reset_counters;       /* the counts of failures were reset in this run */
 
     /* A running step that has no record in the store yet. The worker includes it in its status, so
      * that operators can still see what the job is doing. */
@@ -188,7 +188,7 @@ int jobq__job_check_open(const jobq_job *job, int code);
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
 
 /* Returns the job's JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume it. */
-int jobq__job_interruption(const jobq_job *job);
+int jobq__job_peek_interrupt(const jobq_job *job);
 
 /* Returns JOBQ_ELEASE if the handler was interrupted, and otherwise 0. */
 int jobq__job_check_uninterrupted(const jobq_job *job);
@@ -218,7 +218,7 @@ static inline int64_t jobq__job_retry_fence(const jobq_job *job)
 
 /* Resets the job's counts of failures, crashes and releases, and restarts its timeout. It is called
  * when a step was stored, because the job has then made progress. */
-void jobq__job_reset_limits(jobq_job *job);
+void jobq__job_reset_tries_and_timeout(jobq_job *job);
 
 /* ---- progress and result --------------------------------------------------------------------- */
 

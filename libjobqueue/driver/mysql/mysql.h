@@ -5,6 +5,9 @@
  * SQL_* macros are generated from sql/queries/. Unless stated otherwise, a function returns 0 or a
  * negative error code.
  *
+ * The header has the state of a connection (mysql_store), then a section for each topic with the
+ * helpers that the driver's files share, and finally the entry points that the library calls.
+ *
  * A worker's main call is the "exchange", which settles its finished jobs (stores their outcomes)
  * and reserves new ones. Workers also take turns to run the "coordinator", which applies limits,
  * fires schedules and advances batches and chains (doc/internals/coordination.md).
@@ -29,7 +32,8 @@ typedef struct {
     char name[130]; /* includes the prefix byte of an internal queue and a NUL */
 } mysql_queue;
 
-/* Fields that end in _us are times on the monotonic clock. */
+/* One connection to the database, and what the driver remembers between calls. Fields that end in
+ * _us are times on the monotonic clock. */
 struct mysql_store {
     const jobq_driver_config *config;
     const char *socket; /* Unix socket path; NULL for TCP */
@@ -58,7 +62,8 @@ struct mysql_store {
         int64_t server_id, server_start_ms;
     } abandoned; /* a dropped connection whose statement may still be executing */
 
-    /* The current attempt of an operation (see jobq__mysql_run_operation). */
+    /* Each call of the driver is an "operation", which is attempted again after a transient error
+     * (jobq__mysql_run_operation). These fields describe the current attempt. */
     int64_t deadline_us;
     jobq_batch scratch;  /* temporary memory, freed when the attempt ends */
     size_t matched_rows; /* by the last write */
@@ -69,9 +74,10 @@ struct mysql_store {
     bool was_connected;  /* the connection was already open when the attempt began */
     bool in_transaction;
     bool has_short_timeout; /* jobq__mysql_begin_short has lowered wait_timeout */
-    bool in_doubt;          /* if the connection breaks now, the write may have happened */
-    bool report_unknown;    /* report a write that is in doubt as JOBQ_EUNKNOWN */
-    jobq__buf journal;      /* the entries that the transaction will write (journal.c) */
+    /* If the connection breaks during a statement that commits, its outcome is unknown. */
+    bool in_doubt;       /* such a statement is under way */
+    bool report_unknown; /* the caller wants JOBQ_EUNKNOWN in that case */
+    jobq__buf journal;   /* job events that the commit will insert (journal.c) */
 
     /* Reserving and polling. */
     size_t reserved_count;    /* by the last exchange */
@@ -101,7 +107,7 @@ static inline int64_t saturating_increment(int64_t value)
     return value < INT64_MAX ? value + 1 : value;
 }
 
-/* ---- connect.c, operation.c, server.c -------------------------------------------------------- */
+/* ---- the connection (connect.c, server.c) ---------------------------------------------------- */
 
 /* The server closes a session that is silent for this long, which releases the row locks of a
  * client that vanished in a transaction. */
@@ -112,6 +118,18 @@ int jobq__mysql_connect(mysql_store *store);
 void jobq__mysql_disconnect(mysql_store *store);
 /* Returns how many seconds a statement may wait for a row lock. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
+
+/* Fails unless the server is at least MariaDB 10.6 or MySQL 8. */
+int jobq__mysql_check_server_version(const char *version);
+/* Sets store->server_start_ms. Queries that check leases need it, because after a restart of the
+ * server every worker gets a full lease period to reconnect. */
+int jobq__mysql_load_server_start(mysql_store *store);
+/* A connection that is dropped during a statement is recorded. The next connection kills that
+ * session first, so that the old statement cannot take effect later. */
+void jobq__mysql_remember_broken_session(mysql_store *store);
+int jobq__mysql_kill_abandoned_session(mysql_store *store);
+
+/* ---- operations and transactions (operation.c) ----------------------------------------------- */
 
 /* The flags of jobq__mysql_run_operation. */
 enum {
@@ -132,21 +150,15 @@ int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const m
                                     int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out);
 /* Moves the deadline to read_timeout from now, for operations that execute many statements. */
 void jobq__mysql_restart_deadline(mysql_store *store);
+
 int jobq__mysql_begin(mysql_store *store); /* does nothing if a transaction is open */
 /* Starts a transaction that the server rolls back if this process is silent for a few seconds. Use
  * it for locks that a whole queue depends on, so that a frozen process cannot keep them. */
 int jobq__mysql_begin_short(mysql_store *store);
-int jobq__mysql_commit(mysql_store *store); /* writes the pending journal entries first */
+int jobq__mysql_commit(mysql_store *store); /* first inserts the events in store->journal */
 void jobq__mysql_roll_back(mysql_store *store);
 
-int jobq__mysql_check_server_version(const char *version);
-int jobq__mysql_load_server_start(mysql_store *store); /* sets store->server_start_ms */
-/* A connection that is dropped during a statement is recorded. The next connection kills that
- * session first, so that the old statement cannot take effect later. */
-void jobq__mysql_remember_broken_session(mysql_store *store);
-int jobq__mysql_kill_abandoned_session(mysql_store *store);
-
-/* ---- schema.c -------------------------------------------------------------------------------- */
+/* ---- tables and stored routines (schema.c) --------------------------------------------------- */
 
 enum { MYSQL_TABLE_COUNT = 12 };
 #define PROCEDURES_MISSING \
@@ -157,11 +169,13 @@ enum { MYSQL_TABLE_COUNT = 12 };
 /* Reads max_allowed_packet, the connection and server ids, and the schema version. */
 int jobq__mysql_read_server_info(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
-const char *jobq__mysql_table_name(size_t index);
+const char *jobq__mysql_table_name(size_t index); /* index < MYSQL_TABLE_COUNT */
+
+/* Applications call the stored routines to push or complete a job in their own transaction. */
 int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
 int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's privileges allow */
 
-/* ---- push.c, unique.c, capacity.c ------------------------------------------------------------ */
+/* ---- inserting a job (push.c) ---------------------------------------------------------------- */
 
 /* Fills in the parameters of the insert_* queries. */
 enum { MYSQL_JOB_ARG_COUNT = 15 };
@@ -178,6 +192,8 @@ int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
  * current transaction. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
 
+/* ---- unique jobs (unique.c) ------------------------------------------------------------------ */
+
 /* One job at a time owns a unique key. A push can replace that owner, as in debouncing. If the
  * owner is already running, the new job becomes its "successor", and waits for the key. */
 
@@ -189,6 +205,8 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity);
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due);
 /* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
 void jobq__mysql_repair_successors(mysql_store *store);
+
+/* ---- bulk pushes and a queue's capacity (push.c, capacity.c) --------------------------------- */
 
 /* Counting a queue for every push would be slow. A push to a queue with a capacity therefore
  * inserts a "size delta", a row with the number of jobs that it has added. The last count plus the
@@ -202,6 +220,7 @@ typedef struct {
     bool needs_compaction; /* the queue's size deltas should be compacted */
 } mysql_quota;
 
+/* The jobs of one push. */
 typedef struct {
     jobq_push *items;
     size_t count;
@@ -224,26 +243,26 @@ int jobq__mysql_load_capacities(mysql_store *store);
 void jobq__mysql_clear_capacities(mysql_store *store);
 /* Sets quota->remaining. Counts the queue's jobs if the estimate is less than `needed`. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
-/* Must run in the transaction that inserts the jobs. */
+/* Records quota->added as a size delta. Must run in the transaction that inserts the jobs. */
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
 /* These run as operations of their own. Compaction is an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
-/* ---- attachments.c --------------------------------------------------------------------------- */
+/* ---- values stored with a job (attachments.c) ------------------------------------------------ */
 
 /* Deletes the named values that are stored with a job, such as the results of its steps, and keeps
  * the job. The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
-/* ---- lanes.c --------------------------------------------------------------------------------- */
+/* ---- jobs that wait for limits (lanes.c) ----------------------------------------------------- */
 
 /* Jobs that wait for different limits are kept in separate waiting lines, called lanes. This moves
  * jobs between lanes in the current transaction, and skips those that are locked or changed. */
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
-/* ---- journal.c ------------------------------------------------------------------------------- */
+/* ---- job events for the coordinator (journal.c) ---------------------------------------------- */
 
 /* The journal is a table of job events, from which the coordinator learns what has happened. Each
  * entry is written in the same transaction as the change that it reports.
@@ -259,15 +278,16 @@ typedef struct {
     uint8_t admission; /* JOBQ_ADMISSION_*: how the job counts against limits */
     bool journaled;    /* its end must be reported, for example to its batch */
 } mysql_journal_job;
-/* Fills *out from a query that selects {journal_columns}, starting at the column `first`. */
+/* Fills *out from a row that has the SQL fragment {journal_columns} from the column `first` on. */
 int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
                                  mysql_journal_job *out);
 
 /* These add entries to the current transaction. The slices must stay valid until its commit, which
  * also reports a failed allocation. The job's row must be locked. */
 void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry);
-/* Reports change.event, such as the job's end, if the job is `journaled`. Reports
- * change.new_admission if it differs from job->admission, and then updates that field. */
+/* Reports up to two things about the job:
+ * - change.event, such as its end, if the job is `journaled`;
+ * - change.new_admission, if that differs from job->admission, which is then updated. */
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change);
 /* Reports that the job no longer counts against the limits of its group. */
@@ -275,7 +295,8 @@ void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *jo
 /* Reports that a job has become blocked. */
 void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
                                  jobq_slice id);
-/* Reports that a job is due. If it has a group, it loses its admission and becomes blocked. */
+/* Reports that a job is due, for example for its retry. A job with a group must then pass its
+ * limits again, so it loses its admission and becomes blocked. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
 /* Queries which of the jobs are blocked, and reports their arrival. Use it if only the server's
  * clock decides whether a job has become blocked or is still delayed. */
@@ -295,9 +316,10 @@ int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit)
  * queries calls this if another process has deleted rows between them. */
 int jobq__mysql_fail_and_retry_read(mysql_store *store);
 
-/* ---- status.c, lease.c, history.c, wait.c ---------------------------------------------------- */
+/* ---- checking for work (status.c, wait.c, watch.c) ------------------------------------------- */
 
-/* What an exchange or maintenance needs to know before it starts. */
+/* An overview that one query reads before an exchange, or before maintenance (making delayed jobs
+ * ready and recovering the jobs of dead workers). It shows which further statements are needed. */
 typedef struct {
     int64_t now_ms;
     int64_t worker;            /* key of the worker's record, 0 = none */
@@ -309,16 +331,18 @@ typedef struct {
     int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
     int64_t control_version;   /* a counter of pauses, restarts and cancel requests */
 } mysql_status;
-/* Fills *out for the exchange's worker and queues. Also fills the array exchange->status, if there
- * is one, which says for each queue when the coordinator has work there. */
+/* Fills *out for the exchange's worker and queues. The same query can also tell when the
+ * coordinator has work in each queue. That goes into the array exchange->status, unless it is
+ * NULL. */
 int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out);
 /* Does the same from the result of a query that the caller has run. `rows` must be at its first
  * row, in which the status starts at the column `first`. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out);
-/* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
- * that a join with it still has a row. */
+
+/* Packs queue names into one query parameter, a JSON array of hexadecimal strings: a and bc become
+ * ["61","6263"]. An empty list gets one empty name, so that a join with it still has a row. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out);
 /* Formats the exchange's queues in that way. The list is NULL if exchange->status is not wanted. */
@@ -338,11 +362,18 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
  * names and receives the answer. */
 int jobq__mysql_find_work(mysql_store *store, void *context);
 
-/* Makes the status say that the coordinator has work now. */
+/* Notes in a queue's status that the coordinator has work there now. */
 static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
 {
     jobq__keep_earliest(&status->due_at_ms, now_ms);
 }
+
+/* Remembers whether an exchange found the queues empty, so that a wait immediately after it can
+ * skip its first poll. `active` says that it settled or reserved jobs. */
+void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
+                                   bool active);
+
+/* ---- workers and the history of attempts (lease.c, history.c) -------------------------------- */
 
 /* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
@@ -351,15 +382,13 @@ int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_m
 /* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
  * store->scratch. Without an entry, *history becomes NULL, which the queries treat as unchanged. */
 int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry);
+/* Decodes such a history from a column into job->history, which is allocated in `out`. */
 int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
                              jobq_record *job);
 
-/* Remembers whether an exchange found the queues empty, so that a wait immediately after it can
- * skip its first poll. `active` says that it settled or reserved jobs. */
-void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
-                                   bool active);
+/* ---- entry points (driver.c) ----------------------------------------------------------------- */
 
-/* ---- the operations of jobq_driver (driver.c) ------------------------------------------------ */
+/* driver/interface.h documents these as the members of jobq_driver. `handle` is a mysql_store. */
 
 extern const jobq_driver jobq__mysql_driver;
 
@@ -369,6 +398,7 @@ int jobq__mysql_deferred_queues(void *handle, jobq_batch *out);
 extern const jobq_tx_dialect jobq__mysql_tx_dialect;
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);
 
+/* Declares those that every driver has, such as jobq__mysql_push and jobq__mysql_exchange. */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, mysql)
 
 #endif

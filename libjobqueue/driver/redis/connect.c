@@ -156,7 +156,7 @@ void jobq__redis_disconnect(rds_store *store)
         jobq__redis_cluster_disconnect(store);
     /* As a shortcut, a worker reads directly from the stream that last had jobs (exchange.c).
      * After reconnecting, it must search all streams again. */
-    store->direct.known = false;
+    store->direct.is_chosen = false;
 }
 
 bool jobq__redis_is_connected(const rds_store *store)

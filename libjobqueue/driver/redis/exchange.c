@@ -1,32 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements the exchange, a worker's main call: it settles jobs (records their outcomes) and
- * reserves new ones, normally in one round trip.
+ * reserves new ones, normally in one round trip. The entry point is at the end of the file.
  *
- * A queue has two Redis streams per priority: number `priority` for ordinary jobs, and number
- * `priority` + RDS_PRIORITIES for jobs that have already waited for a concurrency or rate limit.
- * Streams are read in order of precedence: earlier queues first, then higher priorities, and then
- * the jobs that have waited. The pipeline holds, as far as they are needed:
+ * Ready jobs are in Redis streams, several per queue. They must be taken in order of precedence:
+ * earlier queues first, and then higher priorities. reserve.lua can do all of that, but passing job
+ * bodies through Lua is slow. Each exchange therefore guesses which stream will supply the next
+ * jobs (store->direct), and the next exchange reads that stream with a plain XREADGROUP, the
+ * "direct read". For example, a worker that has just filled its batch from "mail" at priority 0
+ * reads that stream directly, and reserve.lua only checks that nothing more urgent has arrived.
  *
- *   1. settle.lua for each queue that has outcomes (settle.c)
- *   2. set_running.lua, which stores the jobs that the worker has started (lease.c)
- *   3. a GET that tells whether there are new pauses, restarts or cancel requests
- *   4. reserve.lua, for all jobs that take precedence over those of step 5 (reserve.c)
- *   5. the "direct read": a plain XREADGROUP on the stream that is expected to supply the jobs,
- *      which avoids passing their bodies through Lua
- *   6. end_idle.lua, if the worker was waiting for jobs (wait.c)
+ * The pipeline holds, as far as they are needed:
  *
- * A second round trip gives back jobs if steps 4 and 5 together returned too many, or reads the
- * streams of lower precedence if they returned too few.
+ * 1. settle.lua for each queue that has outcomes (settle.c)
+ * 2. set_running.lua, which stores the jobs that the worker has started (lease.c)
+ * 3. a GET that tells whether there are new pauses, restarts or cancel requests
+ * 4. reserve.lua, for all jobs that take precedence over those of step 5 (reserve.c)
+ * 5. the direct read
+ * 6. end_idle.lua, if the worker was waiting for jobs (wait.c)
  *
- * An rds_fetch (exchange.h) holds the progress of one exchange, and reserve.c updates it from each
- * reply. store->direct outlasts the call: each exchange chooses the stream for the next direct
- * read. For example, a worker that has just filled its batch from "mail" at priority 0 reads that
- * stream directly next time, and reserve.lua only checks that nothing more urgent has arrived.
+ * If steps 4 and 5 together return too many jobs, a second round trip gives the surplus back. If
+ * they return too few, it reads the streams of lower precedence.
  *
- * The "range" is the part of the worker's queue list that one call of reserve.lua covers. On a
- * single server it is the whole list. On a Cluster a script can access only one queue, so the range
- * advances by one queue per round trip.
+ * `exchange` has the caller's request, such as `want` jobs, and receives the results. `fetch`
+ * (exchange.h) has the progress so far, and reserve.c updates it from each reply.
  */
 #include "driver/redis/exchange.h"
 
@@ -37,6 +34,7 @@ enum {
     ASSUMED_BODY_SIZE = 4096 /* sizes a direct read until real jobs have been seen */
 };
 
+/* Identifies the worker's list of queues, to notice when it changes between exchanges. */
 static uint32_t hash_queues(const jobq_exchange *exchange)
 {
     uint32_t hash = (uint32_t)exchange->queue_count;
@@ -71,6 +69,9 @@ static size_t remaining_bytes(const rds_fetch *fetch)
     return limit > fetch->bytes ? limit - fetch->bytes : 1;
 }
 
+/* Pipelines reserve.lua for the current range of the worker's queues, from fetch->range_start up to
+ * range_end. On a single server, that is all of them. On a Cluster a script can access only one
+ * queue, so the range is one queue and advances with each round trip. */
 static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_directly)
 {
     rds_store *store = fetch->store;
@@ -79,10 +80,11 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     const size_t range_size = fetch->range_end - fetch->range_start;
     /* Jobs that were rescued from a dead worker have a limit of their own. */
     const size_t want_rescued = exchange->want_rescued - fetch->rescued_count;
-    /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
+    /* The queue of the direct read, as an index into the script's KEYS, which start at 1.
+     * 0 means that there is no direct read. */
     const int64_t direct_key_index =
         read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0;
-    const bool wants_status = exchange->status != NULL;
+    const bool wants_status = exchange->status != NULL; /* see read_status_of_later_queues */
 
     jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, exchange->queues + fetch->range_start,
                              range_size, /* argc */ 11);
@@ -113,6 +115,10 @@ static void add_direct_read(const rds_fetch *fetch)
 
 /* ---- choosing the direct read ---------------------------------------------------------------- */
 
+/* A queue has up to 20 streams. Streams 0 to 9 have the ordinary jobs of those priorities. Streams
+ * 10 to 19 have the jobs of the same priorities that have already waited for a concurrency or rate
+ * limit, and therefore go first within their priority. */
+
 static bool can_read_directly(const rds_fetch *fetch)
 {
     const rds_direct_stream *direct = &fetch->store->direct;
@@ -123,7 +129,7 @@ static bool can_read_directly(const rds_fetch *fetch)
 
     /* script_only is set while a queue has large jobs, or jobs that workers have returned. A plain
      * read could neither limit the bytes nor let the returned jobs go first. */
-    if (!direct->known || direct->script_only)
+    if (!direct->is_chosen || direct->script_only)
         return false;
     return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
 }
@@ -183,14 +189,14 @@ static void choose_direct_stream(rds_fetch *fetch)
 
     if (fetch->count > 0)
         direct->body_bytes = (int64_t)(fetch->bytes / fetch->count);
-    else if (!direct->known)
+    else if (!direct->is_chosen)
         direct->body_bytes = ASSUMED_BODY_SIZE;
     direct->script_only = fetch->script_only;
-    direct->known = false;
+    direct->is_chosen = false;
     direct->queue_count = fetch->exchange->queue_count;
     direct->queues_hash = fetch->queues_hash;
     if (jobq__redis_has_enough_jobs(fetch)) {
-        direct->known = true;
+        direct->is_chosen = true;
         direct->queue = fetch->last_queue;
         direct->stream = fetch->last_stream;
         return;
@@ -199,7 +205,7 @@ static void choose_direct_stream(rds_fetch *fetch)
         const int stream = lowest_stream(fetch->streams_in_use[queue]);
 
         if (stream >= 0) {
-            direct->known = true;
+            direct->is_chosen = true;
             direct->queue = queue;
             direct->stream = (uint8_t)stream;
             return;
@@ -357,8 +363,10 @@ static int process_first_replies(rds_fetch *fetch, rds_reply **replies, bool rea
     return 0;
 }
 
-/* Reads the replies of set_running.lua, which stores the list of the worker's running jobs. */
-static int read_running_stored(rds_fetch *fetch, rds_reply **replies, size_t count)
+/* Reads the replies of set_running.lua. It refuses the list of running jobs if the worker's lease
+ * has expired and its jobs were made ready for others. exchange->running_stored is then false,
+ * which tells the worker not to start them. */
+static int read_set_running_replies(rds_fetch *fetch, rds_reply **replies, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (replies[i]->type == RDS_ERROR)
@@ -400,7 +408,7 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
     rc = jobq__redis_read_settle_replies(fetch, batch, replies);
     exchange->settled = rc == 0;
     if (rc == 0)
-        rc = read_running_stored(fetch, running_replies, running_scripts);
+        rc = read_set_running_replies(fetch, running_replies, running_scripts);
     if (rc == 0)
         return process_first_replies(fetch, read_replies, read_directly);
 
@@ -425,13 +433,16 @@ static int init_fetch(rds_fetch *fetch)
         fetch->last_before = exchange->out->last;
         fetch->count_before = exchange->out->count;
     }
-    if (store->direct.known && store->direct.queues_hash == fetch->queues_hash)
+    if (store->direct.is_chosen && store->direct.queues_hash == fetch->queues_hash)
         return 0; /* the same queues as the last time */
     return exchange->want ? jobq__redis_track_queues(store, exchange->queues, exchange->queue_count)
                           : 0;
 }
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
+
+/* A worker may keep its jobs until its lease expires. Each of its queues has a copy of the
+ * lease. */
 
 /* Pipelines a restart of the worker's lease in every queue that this connection has served. */
 static void add_lease_restarts(rds_store *store, const jobq_exchange *exchange)
@@ -481,8 +492,9 @@ static int sync_lease(rds_fetch *fetch)
 
 /* ---- the entry point ------------------------------------------------------------------------- */
 
-/* Returns when the caller should next run maintenance. An exchange that reads no queues (for
- * example, because all are paused) learns no new time, so the last known one is used. */
+/* Returns when the caller should next run maintenance, which makes delayed jobs ready and recovers
+ * the jobs of expired leases. An exchange that reads no queues (for example, because all are
+ * paused) learns no new time, so the last known one is used. */
 static int64_t next_due(const rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
@@ -503,6 +515,8 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
 
     exchange->settled = false;
     rc = rc ? rc : init_fetch(&fetch);
+    /* On a Cluster, a job is found by its id through a "route" to its queue. Routes are in another
+     * hash slot, so settle.lua cannot write those that the outcomes need. */
     rc = rc ? rc : jobq__redis_store_settle_routes(store, exchange);
     rc = rc ? rc : jobq__redis_add_settle_scripts(store, exchange, &batch, &scripts);
     rc = rc ? rc : run_pipeline(&fetch, scripts, batch);

@@ -70,7 +70,7 @@ void jobq__redis_untrack_queue(rds_store *store, size_t index)
 
     /* These fields let reservations and renewals skip updating the list of queues, here and on
      * the server. They are no longer valid. */
-    store->direct.known = false;
+    store->direct.is_chosen = false;
     for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++) {
         local->workers[i].knows_all_queues = false;
         local->workers[i].stored_queue_count = 0;

@@ -69,7 +69,7 @@ typedef struct {
 /* Passing jobs through Lua is slow, so a fetch reads one stream directly, with a plain XREADGROUP.
  * This is the stream for the next fetch. */
 typedef struct {
-    bool known;   /* a stream has been chosen */
+    bool is_chosen;
     size_t queue; /* index into the caller's list of queues */
     uint8_t stream;
     /* The length and hash of the caller's list. If they change, `queue` is no longer valid. */

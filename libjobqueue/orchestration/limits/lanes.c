@@ -194,12 +194,12 @@ static void register_wait_list(jobq__queue_lanes *queue, jobq__condition conditi
     if (has_key)
         (*link)->has_keys = true;
     else
-        (*link)->has_default_lane = true;
+        (*link)->has_default_group_lane = true;
 }
 
 static bool has_lanes(const jobq__wait_list *list)
 {
-    return list->has_keys || list->has_default_lane;
+    return list->has_keys || list->has_default_group_lane;
 }
 
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority)

@@ -2,14 +2,9 @@
  *
  * Keeps jobs whose limit is full from holding up the other jobs of their queue.
  *
- * A job that is subject to limits starts out blocked. The queue's coordinator runs in "rounds":
- * each loads the state below, "admits" (makes ready) the jobs that the limits allow, and stores the
- * state again. Groups of jobs, such as one per customer, are served in the order of their "turn", a
- * number that grows each time that the group is served (fairness.h).
- *
- * Suppose that at most 2 Export jobs run at once. A job name, tag or argument with such a limit,
- * or with a pause, is a "selector". Each group's blocked jobs are divided into "lanes" by the
- * selectors that they match:
+ * Suppose that at most 2 Export jobs run at once, and that jobs are grouped by customer. A job
+ * name, tag or argument with such a limit, or with a pause, is a "selector". Each group's waiting
+ * (blocked) jobs are divided into "lanes" by the selectors that they match:
  *
  *     group   lane       jobs
  *     alice   (base)     Mail, Mail       new jobs, and those that match no selector
@@ -17,8 +12,16 @@
  *     bob     {Export}   Export
  *
  * Alice's mails can thus pass her exports. The two {Export} lanes wait for the same thing, so they
- * are in one "wait list". A round reads that list only while fewer than 2 exports are ready or
- * running, so waiting exports cost nothing.
+ * are in one "wait list". That list is read only while fewer than 2 exports are ready or running,
+ * so waiting exports cost nothing.
+ *
+ * This state is stored in the queue's sorted key-value map. Workers update it in "rounds", each of
+ * which is one transaction (`txn`) on that map:
+ *
+ * 1. Decode the queue's state: 1 of 2 exports is in use, and there is a wait list for {Export}.
+ * 2. Read that list, because its limit has room. Alice is first, so decode her lanes.
+ * 3. "Admit" her first export, which makes it ready, and count it against the limit.
+ * 4. Update the wait lists, and encode the state again.
  *
  * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
  */
@@ -28,17 +31,20 @@
 #include "orchestration/limits/selectors.h"
 #include "orchestration/limits/usage.h"
 
+/* A "turn" is a place in line: the group or lane with the lowest is served first. A group's turn
+ * grows each time that it is served (fairness.h). */
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
 /* What a lane's next job waits for, apart from the limits of its group and queue. */
 typedef struct {
     jobq_slice selectors; /* the limit of each must allow another job */
-    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. A round that admits only
-     * higher priorities skips the lane. */
+    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. While workers are busy
+     * with ready jobs of priority 5, a less urgent job would occupy its limit without starting. The
+     * round then has a `min_priority` of 5, and skips the lanes below that. */
     uint8_t priority;
 } jobq__condition;
 
-/* ---- the lanes of a queue -------------------------------------------------------------------- */
+/* ---- the state of a queue -------------------------------------------------------------------- */
 
 /* A selector's limit and how much of it is in use, such as 1 of 2 exports. */
 typedef struct jobq__selector_usage {
@@ -56,8 +62,9 @@ typedef struct jobq__wait_list {
 
     /* The remaining fields last for one round. */
 
-    /* A lane of jobs without a group waits here. It has no key, as every round loads it. */
-    bool has_default_lane;
+    /* Whether a lane of the jobs without a group (the "default group") is in this list. Such a lane
+     * needs no key, because every round loads that group anyway. */
+    bool has_default_group_lane;
     jobq_kv_range page; /* the keys that this round has read */
 } jobq__wait_list;
 
@@ -69,6 +76,7 @@ typedef struct {
     jobq__wait_list *lists;
 } jobq__queue_lanes;
 
+/* Loads the usages and the wait lists' conditions from the queue's stored record. */
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
 /* Records this round's job starts for the rate limits, and sets timers for when those limits allow
  * more. Returns whether any selector's limit is in use. */
@@ -76,7 +84,9 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
 /* Returns the bytes that jobq__queue_lanes_decode reads. End the round first. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
 
-/* Returns the usage and the rule of one selector. */
+/* ---- the limits of selectors ----------------------------------------------------------------- */
+
+/* Returns one selector's limit and how much of it is in use. */
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
 /* Updates the usage of each selector, for example after `count` jobs were admitted or have ended.
  * The flags (JOBQ_ADMISSION_*) say how those jobs counted against limits before, and do now. */
@@ -88,14 +98,16 @@ int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
 /* Whether any of the selectors has a rate limit. */
 bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
 
+/* ---- finding lanes that can proceed ---------------------------------------------------------- */
+
 /* Whether the selectors allow another job, and the priority is at least `min_priority`. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority);
-/* Whether a lane in any wait list could have a job admitted. Save the groups first, because that
- * brings the wait lists up to date. */
+/* Whether a lane in any wait list could have a job admitted. The lists must be up to date
+ * (jobq__lanes_update_keys). */
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
 
-/* Returns the range of the list's first `limit` keys. */
+/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
 jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit);
 /* Returns the lane's name in the i-th key of the list's page. `turn_out` may be NULL. */
 jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out);
@@ -105,8 +117,8 @@ jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *
 typedef struct jobq__lane {
     struct jobq__lane *next;
     jobq_slice selectors; /* empty for the base lane, into which the group's jobs are pushed */
-    /* The group's turn when the lane began to wait, or 0. The lane keeps this place in its list
-     * while the group's other lanes take turns, because it could otherwise starve. */
+    /* The group's turn when the lane began to wait, or 0 before that. The lane keeps it, because
+     * each of Alice's mails would otherwise send her exports to the back of their wait list. */
     int64_t turn;
     jobq_slice key;                   /* the lane's stored key in a wait list, or a NULL slice */
     jobq__condition stored_condition; /* what the lane waited for at the end of the last round */
@@ -121,14 +133,16 @@ typedef struct jobq__lane {
     int64_t admitting;             /* jobs that this round admits */
 } jobq__lane;
 
+/* Initializes a lane without jobs. */
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors);
-/* A group's lanes are a list that starts with its base lane, which this function initializes. */
+/* These read and write the lanes in a group's stored record. In memory, they are a linked list that
+ * starts with the base lane. Decoding initializes `base`. */
 void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, jobq__lane *base);
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
 /* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors);
-/* Whether the lane waits for a selector or for its priority, and so belongs in a wait list. Other
- * lanes are found through the index of runnable groups (state.h). */
+/* Whether the lane waits for a selector's limit or for more urgent jobs, and so belongs in a wait
+ * list. Alice's mails do neither. A round finds them in the index of groups instead (state.h). */
 bool jobq__lane_is_conditional(const jobq__lane *lane);
 /* Puts a group's lanes into the wait lists for their current conditions. While the group's own
  * limits are full, its lanes are in no list. */

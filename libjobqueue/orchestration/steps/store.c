@@ -452,7 +452,7 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     if (rc < 0)
         return rc;
     if (is_progress)
-        jobq__job_reset_limits(job);
+        jobq__job_reset_tries_and_timeout(job);
     if (!job->suspended) {
         steps->awaited.n = write->awaited.n;
         if (write->awaited.n > 0)

@@ -268,7 +268,7 @@ static void discard_message(const jobq_worker *worker)
 static bool is_assigned_job(const jobq__slot *slot, const jobq__job_message *message)
 {
     return message->kind == JOBQ__MSG_JOB &&
-           jobq__slot_delivery_state(slot, message->delivery) == JOBQ__ASSIGNED;
+           jobq__slot_delivery_state(slot, message->delivery_number) == JOBQ__ASSIGNED;
 }
 
 /* Tells the dispatcher whether a `looping` listener has refused new jobs or has failed. */
@@ -329,7 +329,7 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
 
     if (child->message_is_event)
         return jobq__child_open_event(worker, message, event_out);
-    if (!jobq__slot_begin(child->slot, message->delivery))
+    if (!jobq__slot_begin(child->slot, message->delivery_number))
         return 0; /* the dispatcher has revoked the job */
     return jobq__child_open_job(worker, message, job_out);
 }

@@ -130,7 +130,7 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 static void write_result(const jobq_job *job, jobq__result_message *result)
 {
     const jobq_worker *worker = job->owner;
-    const bool has_log = atomic_load(&run_of(job)->log_delivery) == result->delivery &&
+    const bool has_log = atomic_load(&run_of(job)->log_delivery) == result->delivery_number &&
                          (result->outcome != JOBQ_OUTCOME_DONE || jobq_job_is_kept(job));
     char text[JOBQ__JOB_LOG_MAX];
     const jobq__job_log log = has_log ? jobq__log_ring_read(log_of(job), text) : (jobq__job_log){0};
@@ -192,7 +192,7 @@ static void wait_until_output_is_read(jobq__slot *slot)
 static void describe_attempt(const jobq_job *job, uint64_t delivery_number,
                              jobq__result_message *result)
 {
-    result->has_reset_limits = job->has_reset_counters;
+    result->has_reset_counters = job->has_reset_counters;
     result->in_step = job->running_step != NULL;
     result->cause = job->cause;
     result->has_done_statement =
@@ -240,7 +240,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__slot *slot = child->slot;
     const uint64_t delivery_number = delivery_of(job);
     const int64_t now_us = jobq__clock_mono_us();
-    jobq__result_message result = {.delivery = delivery_number,
+    jobq__result_message result = {.delivery_number = delivery_number,
                                    .outcome = outcome,
                                    .delay_ms = delay_ms,
                                    .ran_us = -1,
@@ -316,7 +316,7 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
 static void publish_step(const jobq_job *job, jobq__run *run)
 {
     if (job->has_reset_counters)
-        atomic_store(&run->reset_limits_delivery, delivery_of(job));
+        atomic_store(&run->reset_counters_delivery, delivery_of(job));
     if (job->running_step) {
         jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
         jobq__slot_write_step(run, job->unstored_step);
@@ -327,13 +327,13 @@ static void publish_step(const jobq_job *job, jobq__run *run)
 }
 
 /* Restarts the job's timeout before or after a step, by giving the master a new deadline. */
-static void reset_limits(jobq_job *job)
+static void reset_timeout(jobq_job *job)
 {
     jobq__run *run = run_of(job);
     const int64_t timeout_ms = job->policy.timeout_ms;
 
     publish_step(job, run);
-    atomic_store(&run->deadline_ms, timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0);
+    atomic_store(&run->deadline_ms, timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0);
     jobq__child_wake_master(job->owner);
 }
 
@@ -443,7 +443,7 @@ static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .record_outcome = record_outcome,
     .extend = check_lease,
-    .reset_limits = reset_limits,
+    .reset_timeout = reset_timeout,
     .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
@@ -530,7 +530,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
     const int64_t timeout_ms = message->policy.timeout_ms;
-    const uint64_t delivery_number = message->delivery;
+    const uint64_t delivery_number = message->delivery_number;
     /* A failure hook's message includes a description of the dead job. */
     const uint64_t dead_job_size = message->dead_job_n;
 

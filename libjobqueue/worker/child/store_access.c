@@ -81,7 +81,7 @@ static void attach_data(const jobq_worker *worker, jobq__result_message *message
     if (data->n <= JOBQ__RING_RESULT_MAX) /* fits in the message */
         return;
 
-    message->result_in_overflow = write_large_result(worker, message->delivery, data);
+    message->result_in_overflow = write_large_result(worker, message->delivery_number, data);
     if (!message->result_in_overflow)
         message->result_n = 0;
     if (data->cap > RESULT_RETAINED_MAX)

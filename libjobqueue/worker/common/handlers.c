@@ -163,7 +163,7 @@ static bool has_subprocesses(void)
  * stopped cleanly (`cooperative`) and cannot have left a subprocess running. */
 bool jobq__worker_needs_restart(const jobq_job *job)
 {
-    return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
+    return jobq__job_peek_interrupt(job) != JOBQ_INTERRUPT_NONE &&
            (!job->cooperative || has_subprocesses());
 }
 

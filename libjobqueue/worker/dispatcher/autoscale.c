@@ -51,7 +51,7 @@ static bool are_all_busy(const jobq__scheduler *scheduler)
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         started += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
-    return scheduler->input.fetch.idle_children == 0 && started >= pool_size(scheduler);
+    return scheduler->input.fetch.children_with_room == 0 && started >= pool_size(scheduler);
 }
 
 /* Whether this worker has fetched jobs that wait, in the dispatcher or behind a child's running
@@ -114,7 +114,7 @@ static bool could_use_another_child(const jobq__scheduler *scheduler)
     const jobq__policy_input *input = &scheduler->input;
     const bool jobs_may_become_ready = input->fetch.round_pending;
 
-    if (input->fetch.idle_children > 0 && jobq__policy_queues_are_empty(input) &&
+    if (input->fetch.children_with_room > 0 && jobq__policy_queues_are_empty(input) &&
         !jobs_may_become_ready)
         return false; /* an existing child has nothing to do */
     if (input->fetch.vetoed)

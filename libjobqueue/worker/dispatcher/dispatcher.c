@@ -242,7 +242,7 @@ static void publish_state(jobq__scheduler *scheduler)
  * that other rescued jobs are not caught in a second crash while they wait here. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
-    int64_t count = jobq__max(scheduler->input.fetch.idle_children, 1);
+    int64_t count = jobq__max(scheduler->input.fetch.children_with_room, 1);
 
     for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the dispatcher (the process that makes the pool's store calls): reads job results from the
- * children, handles their deaths, and takes over the jobs of a previous dispatcher. The master is
- * the process that forks, kills and reaps the children.
+ * Finds out how each job has ended. A worker has three kinds of process: children run the jobs, the
+ * master forks, kills and reaps the children, and the dispatcher makes the store calls. This file
+ * runs in the dispatcher, and has a section for each of three cases:
  *
- * - A slot is a child's shared memory (ipc/shm.h). It has a ring buffer of results, and a run entry
- *   (jobq__run) for each running job.
- * - An inflight is this process's record of a reserved job. Its `delivery` is the part that is in
- *   shared memory and survives a crash.
- * - Later jobs reuse a slot, so its data is tagged with the number of the delivery that wrote it.
- *   For example, run->step_timeout_ms is valid only if run->step_delivery is this job's number.
- * - To end a job is to queue its outcome for the store. It is "unsettled" until that is written.
+ * 1. Normally, the child writes a result message to a ring buffer in its "slot" of shared memory
+ *    (ipc/shm.h).
+ * 2. If the child dies, the outcome is worked out from its exit status and what it left in its
+ *    slot.
+ * 3. If the dispatcher dies, the next one takes over its jobs. If the master dies, the dispatcher
+ *    watches the children itself.
+ *
+ * A finished job is passed to jobq__jobs_end, which queues its outcome for the store.
+ *
+ * An `inflight` is the dispatcher's record of a reserved job. inflight->delivery is the part that
+ * is in shared memory and survives a crash. The processes refer to a job by its serial number,
+ * delivery->number.
  */
 #include "worker/dispatcher/results.h"
 
@@ -32,7 +37,7 @@
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/resolve.h"
 
-/* ---- results --------------------------------------------------------------------------------- */
+/* ---- result messages ------------------------------------------------------------------------- */
 
 /* Returns the end time that the child reported, or the current time if that is impossible. The
  * value is untrusted, because a handler can corrupt shared memory. */
@@ -59,7 +64,8 @@ static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *infl
         if ((uint64_t)message->job_error_n + message->result_n <= body_n)
             inflight->result_data =
                 jobq__slice((const char *)(message + 1) + message->job_error_n, message->result_n);
-    } else if (atomic_load(&scheduler->children[i].slot->large_result_owner) == message->delivery &&
+    } else if (atomic_load(&scheduler->children[i].slot->large_result_owner) ==
+                   message->delivery_number &&
                message->result_n <= shared->result_buffer_size) {
         inflight->result_data = jobq__slice(jobq__slot_result_buffer(shared, i), message->result_n);
         inflight->result_in_overflow = true;
@@ -77,11 +83,15 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     inflight->ran_us = message->ran_us;
     inflight->usage = message->usage;
     inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
+
+    /* A handler can ask for a "done statement", SQL that completes the job in the application's own
+     * transaction. The job may then be gone from the store already. */
     inflight->has_done_statement = message->has_done_statement;
+    /* A step is a named part of a handler whose result is saved. */
     inflight->delivery->in_step = message->in_step;
     inflight->delivery->cause = message->cause;
-    /* A job that has saved a step (an intermediate result) gets all of its tries back. */
-    if (message->has_reset_limits)
+    /* A job that has saved a step gets all of its tries back. */
+    if (message->has_reset_counters)
         jobq__retry_reset_counters(&inflight->delivery->counters);
 
     if (message->job_error_n > 0 && message->job_error_n <= body_n)
@@ -94,8 +104,8 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     locate_result(scheduler, inflight, message, body_n);
 }
 
-/* The job's error and result point into the child's slot. Counting the job keeps that memory from
- * being reused until the outcome is stored. */
+/* Counts the job as unsettled: it has finished, but its outcome is not stored yet. Its error and
+ * result point into the child's slot, and the count keeps that memory from being reused. */
 static void count_as_unsettled(jobq__child_state *child, jobq__inflight *inflight)
 {
     inflight->counted_in_child = true;
@@ -109,10 +119,11 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
 {
     const bool handler_started = message->ran_us >= 0;
 
-    child->last_stuck_ms = 0;
+    child->last_stuck_for_ms = 0; /* the child is responsive again (see demand.c) */
     read_report(scheduler, inflight, message, n - sizeof(*message));
     if (handler_started) {
-        jobq__jobs_count_run(scheduler, inflight); /* sets inflight->ran, except in internal jobs */
+        /* This sets inflight->ran, unless the job is an internal one. */
+        jobq__jobs_count_run(scheduler, inflight);
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     }
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
@@ -126,6 +137,8 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
     if (!inflight->awaits_exit)
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
     count_as_unsettled(child, inflight);
+
+    /* The option `rest` makes a child pause after each job. */
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
@@ -154,13 +167,15 @@ static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child,
 
     if (n < sizeof(*message))
         return;
-    inflight = find_inflight(child, message->delivery);
+    inflight = find_inflight(child, message->delivery_number);
     jobq__progress_poll(scheduler, child); /* collects its last progress before the job ends */
     if (!inflight || inflight->awaits_exit)
         return;
+
+    /* If the application supplies a job's handler on demand, the dispatcher does not know its
+     * options at first. The child then only looks them up and sends the job back, to be scheduled
+     * again with those options (scheduler/resolve.h). */
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
-        /* The job has not run. The child has only looked up its handler's options, with which the
-         * job is now scheduled again (scheduler/resolve.h). */
         jobq__jobs_unassign(scheduler, inflight);
         jobq__accept_resolved(scheduler, inflight->delivery, &child->slot->resolved_policy);
     } else {
@@ -201,7 +216,11 @@ void jobq__results_release(jobq__scheduler *scheduler)
     }
 }
 
-/* ---- deaths ---------------------------------------------------------------------------------- */
+/* ---- the death of a child -------------------------------------------------------------------- */
+
+/* In case it dies, a child keeps notes on each running job in a `run` entry of its slot. Later jobs
+ * reuse the entry, so a note is valid only if the accompanying field *_delivery has this job's
+ * number. For example, run->step_timeout_ms applies to job 7 only if run->step_delivery is 7. */
 
 enum { DEATH_TEXT_SIZE = JOBQ__FATAL_SIZE + 64 };
 
@@ -364,7 +383,7 @@ static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slo
         inflight->delay_ms = run->step_backoff_ms;
     }
     /* A job that has saved a step, which is stored as an "attachment", gets its tries back. */
-    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
+    if (run && atomic_load(&run->reset_counters_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
         inflight->delivery->policy.has_attachments = true;
     }
@@ -413,8 +432,7 @@ static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *c
     if (needs_error(inflight, outcome))
         set_death_error(scheduler, slot, run, inflight, outcome);
 
-    /* A handler can ask for SQL that completes the job in the application's own transaction. That
-     * "done statement" may have been committed before the child died. */
+    /* The application's transaction may have completed the job before the child died. */
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);
@@ -441,19 +459,20 @@ static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state
     }
 }
 
-static bool is_drained(const jobq__child_state *child)
+static bool are_all_outcomes_stored(const jobq__child_state *child)
 {
     return child->assigned.count == 0 && child->unsettled == 0;
 }
 
+/* Clears a dead child's state and slot, so that the master can fork another child into it. */
 static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
     const size_t i = (size_t)(child - scheduler->children);
     jobq__slot *slot = child->slot;
 
-    if (scheduler->events->listener == child)
-        scheduler->events->listener = NULL;
+    if (scheduler->events->last_recipient == child)
+        scheduler->events->last_recipient = NULL;
     jobq__slot_release_body(slot, jobq__slot_body_buffer(shared, i));
     jobq__slot_release_result(slot, jobq__slot_result_buffer(shared, i));
     memset(child, 0, sizeof(*child));
@@ -461,6 +480,8 @@ static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
     jobq__slot_clear(slot);
 }
 
+/* Ends the jobs of the children that are marked as dead. A slot is freed only once their outcomes
+ * are stored, which may be in a later call. */
 void jobq__results_handle_deaths(jobq__scheduler *scheduler)
 {
     bool freed = false;
@@ -473,7 +494,7 @@ void jobq__results_handle_deaths(jobq__scheduler *scheduler)
         read_child_results(scheduler, child);
         if (child->assigned.count > 0)
             end_jobs_of_dead_child(scheduler, child);
-        if (is_drained(child)) {
+        if (are_all_outcomes_stored(child)) {
             free_child(scheduler, child);
             freed = true;
         }
@@ -511,6 +532,7 @@ void jobq__results_mark_dead_children(jobq__scheduler *scheduler)
     }
 }
 
+/* Records that the job is in the child to which the previous dispatcher sent it. */
 static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
@@ -536,7 +558,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     /* Hook jobs are the internal jobs that run `failed` callbacks. */
     scheduler->jobs->hooks += inflight->delivery->is_hook_job;
     scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
-    inflight->delay_ms = inflight->ran_us = -1;
+    inflight->delay_ms = inflight->ran_us = -1; /* no delay requested, and not known to have run */
     inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */
     if (state == JOBQ__DELIVERY_ASSIGNED) {
         restore_assignment(scheduler, inflight);

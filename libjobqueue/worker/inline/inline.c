@@ -159,8 +159,8 @@ static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
     /* After a deliberate veto the queues count as empty, so a worker that stops when they are empty
      * will stop. A listener that has thrown must not have that effect. */
     input->fetch.vetoed = loop->vetoed && !loop->backing_off;
-    input->fetch.idle_children = loop->vetoed ? 0 : 1;
-    input->fetch.demand = input->fetch.idle_children;
+    input->fetch.children_with_room = loop->vetoed ? 0 : 1;
+    input->fetch.demand = input->fetch.children_with_room;
 }
 
 /* Tells readiness probes and systemd whether the worker can run jobs. */

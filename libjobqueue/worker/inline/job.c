@@ -478,14 +478,14 @@ static bool needs_longer_lease(const struct jobq__inline *state)
 
 /* A handler can divide its work into steps, whose results are stored. Each stored step gives the
  * job its full timeout and all of its tries again. This applies those new limits. */
-static void reset_limits(jobq_job *job)
+static void reset_timeout(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
     jobq__delivery *delivery = state->current->delivery;
     const int64_t timeout_ms = job->policy.timeout_ms;
 
     copy_step_state(delivery, job);
-    state->deadline_ms = timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0;
+    state->deadline_ms = timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0;
     start_heartbeat_if_needed(state, delivery);
     set_timer(state, next_interrupt_ms(state));
     if (!state->heartbeat && needs_longer_lease(state))
@@ -496,7 +496,7 @@ static void reset_limits(jobq_job *job)
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .extend = extend_job,
-    .reset_limits = reset_limits,
+    .reset_timeout = reset_timeout,
     .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,

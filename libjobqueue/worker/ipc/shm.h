@@ -39,7 +39,7 @@ typedef struct {
     uint32_t kind; /* JOBQ__MSG_* */
     int32_t version;
     /* Delivery number, increasing over the worker's lifetime. 0 for events. */
-    uint64_t delivery;
+    uint64_t delivery_number;
     jobq_counters counters;
     int64_t fence; /* the job's fencing token, which increases with each delivery */
     int64_t enqueued_at_ms;
@@ -60,7 +60,7 @@ typedef struct {
 
 /* From a child to the dispatcher: how a job has ended. */
 typedef struct {
-    uint64_t delivery;
+    uint64_t delivery_number;
     uint32_t outcome;     /* jobq_outcome */
     uint32_t job_error_n; /* length of the encoded error that follows */
     int64_t delay_ms;     /* the requested delay before the next attempt; -1 = none */
@@ -74,8 +74,8 @@ typedef struct {
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
     /* A step is a named part of a handler whose result is saved, so that a retry can skip it. */
-    uint8_t has_reset_limits; /* a step was saved, so the job gets all its tries again */
-    uint8_t in_step;          /* the attempt ended inside a step */
+    uint8_t has_reset_counters; /* a step was saved, so the job gets all its tries again */
+    uint8_t in_step;            /* the attempt ended inside a step */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
     jobq__cause cause;  /* details of why the attempt ended */
 } jobq__result_message;
@@ -134,7 +134,7 @@ typedef struct {
 
     /* Flags for what the result message would have said, in case the child dies without one. */
     jobq__atomic_u64 done_statement_delivery; /* has_done_statement */
-    jobq__atomic_u64 reset_limits_delivery;   /* has_reset_limits */
+    jobq__atomic_u64 reset_counters_delivery; /* has_reset_counters */
     jobq__atomic_u64 log_delivery;            /* the lines in jobq__slot_log are this job's */
 
     /* The step that is running. */

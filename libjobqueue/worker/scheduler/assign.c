@@ -364,7 +364,7 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
 void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
     revoke_from_slow_or_unavailable(scheduler);
-    if (scheduler->jobs->prefetched.count == 0 && scheduler->input.fetch.idle_children > 0)
+    if (scheduler->jobs->prefetched.count == 0 && scheduler->input.fetch.children_with_room > 0)
         rebalance_to_idle_child(scheduler);
 
     assign_prefetched(scheduler);

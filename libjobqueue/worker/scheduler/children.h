@@ -33,7 +33,7 @@ typedef struct jobq__child_state {
      * example because an event listener blocks. Its unstarted jobs then go to other children. */
     uint64_t job_read_position; /* how far it had read the job ring at the last check */
     int64_t unread_since_ms;    /* since when it could have read further */
-    int64_t last_stuck_ms;      /* how long it was last stuck; it is allowed more time after that */
+    int64_t last_stuck_for_ms;  /* how long it was last stuck; it is allowed more time after that */
     bool stuck;
 
     /* Whether it gets jobs. demand.c sets these in each iteration of the dispatcher's loop. */

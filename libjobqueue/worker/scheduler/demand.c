@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes how many jobs each child process, and the whole worker, can accept. The dispatcher (the
- * process that fetches jobs) calls jobq__demand_refresh in each iteration of its loop. The demand
- * is the children's free capacity plus the jobs that may be prefetched (prefetch.h). policy.c sizes
- * the next fetch from it, and assign.c asks jobq__demand_accepts which child can take a job.
+ * Computes how many jobs each child process, and the whole worker, can accept. It runs in the
+ * dispatcher, the process that fetches jobs and hands them to the children, and answers two
+ * questions:
  *
- * Terms:
- * - child->slot is the child's shared memory.
- * - An exclusive job runs alone in its child, so its concurrency is 1. Async jobs run concurrently.
- * - A job is "queued" if it waits in a child behind the running ones.
- * - A write-ahead is a store write that must precede a job's start (write_ahead.h). A job is
- *   "planned" while a child keeps room for it during that write.
- * - A "draining" child gets no more async jobs, so that it becomes empty for an exclusive job.
+ * - Can this child take this job? assign.c asks jobq__demand_accepts.
+ * - How many jobs does the worker want? This "demand" is the children's free capacity plus the jobs
+ *   that may be prefetched (prefetch.h). jobq__demand_refresh computes it in each iteration of the
+ *   dispatcher's loop, after reading each child's state from its shared memory, child->slot. The
+ *   result goes into scheduler->input.fetch, from which policy.c decides on the next fetch.
+ *
+ * A child runs either one exclusive job, whose concurrency is 1, or several async jobs.
  */
 #include "worker/scheduler/demand.h"
 
@@ -22,6 +21,13 @@
 enum { STUCK_MS = 100 };
 /* Jobs running longer than this are reported in the heartbeat. */
 enum { REPORT_RUNNING_MS = 1000 };
+
+/* ---- the load of a child --------------------------------------------------------------------- */
+
+/* A child's `assigned` jobs have been sent to it. Its `planned` jobs have not, but it keeps room
+ * for them. They wait for a "write-ahead", a store write that must precede their start. For
+ * example, the start of a job with tries=1 is recorded first, so that it cannot run twice
+ * (write_ahead.h). */
 
 /* Returns how many jobs the child can run at once, which depends on the jobs that it has. */
 size_t jobq__demand_concurrency(const jobq__child_state *child)
@@ -36,6 +42,7 @@ size_t jobq__demand_load(const jobq__child_state *child)
     return child->assigned.count + child->planned;
 }
 
+/* Returns how many jobs are queued in the child, that is, wait behind its running jobs. */
 size_t jobq__demand_queued(const jobq__child_state *child)
 {
     const size_t child_concurrency = jobq__demand_concurrency(child);
@@ -50,6 +57,10 @@ bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_st
     return child->saturated_for_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
 }
 
+/* ---- whether a child can take a job ---------------------------------------------------------- */
+
+/* An exclusive job needs an empty child, and a steady supply of async jobs would never leave one.
+ * One child is then drained: it gets no more async jobs for a while. */
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     return scheduler->demand->draining == child &&
@@ -119,6 +130,8 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
     return load < inflight->delivery->concurrency;
 }
 
+/* ---- reading the children's state ------------------------------------------------------------ */
+
 static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->is_in_running_list && inflight->is_long_running)
@@ -127,6 +140,7 @@ static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *infl
     scheduler->jobs->running_list_changed = true;
 }
 
+/* Hook jobs, the internal jobs that run `failed` callbacks, are not logged. */
 static void log_start_once(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->start_logged || inflight->delivery->is_hook_job)
@@ -149,8 +163,9 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
         log_start_once(scheduler, inflight);
 }
 
-/* Reads the child's running jobs from shared memory. Sets saturated_for_ms to the age of the
- * youngest, or to 0 if the child has room for another. */
+/* Reads the child's running jobs from shared memory, where each has a jobq__run with its serial
+ * number. Sets saturated_for_ms to how long the child has been full, which is the age of its
+ * youngest job, or to 0 if it has room for another. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
@@ -197,11 +212,11 @@ static bool track_stuck(const jobq__scheduler *scheduler, jobq__child_state *chi
         jobq__slot_running(slot) >= jobq__demand_concurrency(child) ||
         jobq__ring_is_empty(&slot->jobs)) {
         if (child->stuck)
-            child->last_stuck_ms = scheduler->now_ms - child->unread_since_ms;
+            child->last_stuck_for_ms = scheduler->now_ms - child->unread_since_ms;
         child->job_read_position = read_position;
         child->unread_since_ms = scheduler->now_ms;
     }
-    return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_ms;
+    return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_for_ms;
 }
 
 /* Recomputes the child's state for this iteration. A child is `vetoed` if the application's
@@ -256,6 +271,8 @@ static void set_standbys(jobq__scheduler *scheduler)
         }
 }
 
+/* ---- the demand of the whole worker ---------------------------------------------------------- */
+
 /* Records the earliest end of a child's pause between jobs (the option `rest`). */
 static void keep_earliest_rest_end(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
@@ -278,19 +295,20 @@ static size_t jobs_wanted_by(const jobq__child_state *child)
     return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
 }
 
-/* Whether to prefetch nothing for now. Each write-ahead takes a store call, which can also fetch
- * jobs. prefetch_left is the unused part of the prefetch allowance. */
+/* Whether to prefetch nothing for now, in order to fetch a larger batch later. This matters for
+ * jobs with a write-ahead: starting them takes a store call anyway, which can fetch jobs too.
+ * prefetch_left is the prefetch allowance minus the jobs that are queued in children. */
 static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_by_children,
                                int64_t prefetch_left)
 {
     const jobq__inflight_list *prefetched = &scheduler->jobs->prefetched;
     const int64_t spare_jobs = (int64_t)prefetched->count - wanted_by_children;
 
-    /* If the next job will need a write-ahead, wait for that call instead of making one now. */
+    /* No write-ahead is pending. If the next job will need one, fetch with that call. */
     if (scheduler->write_ahead->waiting_jobs == 0)
         return prefetched->first && prefetched->first->delivery->write_ahead;
-    /* A call is about to be made. Refilling in every such call would fetch jobs a few at a time, so
-     * wait until half of the spare jobs are used up. */
+    /* A write-ahead is about to be sent. Refilling with each one would fetch jobs a few at a time,
+     * so wait until the spare jobs are down to half of the allowance. */
     return spare_jobs > prefetch_left / 2;
 }
 
@@ -302,14 +320,15 @@ static bool yields_to_other_workers(const jobq__scheduler *scheduler,
     return child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms;
 }
 
-/* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
+/* Computes how many jobs the dispatcher should hold, and how many children have room for one.
+ * Prefetching is added only if some child is likely to finish a job soon. */
 static void compute_demand(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
     int64_t prefetch_left = scheduler->demand->prefetch_count;
     bool any_fast = false;
 
-    input->fetch.demand = input->fetch.idle_children = 0;
+    input->fetch.demand = input->fetch.children_with_room = 0;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
@@ -317,7 +336,7 @@ static void compute_demand(jobq__scheduler *scheduler)
         if (!is_available(scheduler, child) || yields_to_other_workers(scheduler, child))
             continue;
         input->fetch.demand += (int64_t)jobs_wanted_by(child);
-        input->fetch.idle_children += jobs_wanted_by(child) > 0;
+        input->fetch.children_with_room += jobs_wanted_by(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
     if (any_fast && prefetch_left > 0 &&
@@ -353,6 +372,8 @@ void jobq__demand_refresh(jobq__scheduler *scheduler)
     set_standbys(scheduler);
     compute_demand(scheduler);
     input->fetch.vetoed = is_vetoed(scheduler);
+
+    /* If no job is wanted now, the dispatcher must know when a resting child will want one. */
     input->fetch.rest_until_ms = 0;
     for (size_t i = 0; input->fetch.demand == 0 && i < scheduler->child_count; i++)
         keep_earliest_rest_end(scheduler, &scheduler->children[i]);

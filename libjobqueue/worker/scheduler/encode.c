@@ -25,7 +25,7 @@ void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflig
 
     message->kind = JOBQ__MSG_JOB;
     message->version = delivery->version;
-    message->delivery = delivery->number;
+    message->delivery_number = delivery->number;
     message->counters = delivery->counters;
     message->fence = delivery->fence;
     message->enqueued_at_ms = delivery->enqueued_at_ms;

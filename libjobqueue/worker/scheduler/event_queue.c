@@ -81,7 +81,7 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
                               duration_ms, job_error);
     jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;
-    message.delivery = 0; /* only a job that the child must run has a delivery number */
+    message.delivery_number = 0; /* only a job that the child must run has a delivery number */
     message.event_n = (uint32_t)strlen(event);
     message.data_n = (uint32_t)data.n;
     if (message.body_n > JOBQ__RING_BODY_MAX)
@@ -129,7 +129,7 @@ static bool is_alive(const jobq__child_state *child)
 /* Returns the child that received the last event, if it has yet to read that event, or NULL. */
 static jobq__child_state *child_with_unread_event(const jobq__event_queue *events)
 {
-    jobq__child_state *last_recipient = events->listener;
+    jobq__child_state *last_recipient = events->last_recipient;
     uint64_t read_position;
 
     if (!last_recipient || !is_alive(last_recipient))
@@ -223,7 +223,7 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
         return false;
     memcpy(p, bytes->p, bytes->n);
     jobq__ring_publish(&child->slot->jobs, bytes->n);
-    scheduler->events->listener = child;
+    scheduler->events->last_recipient = child;
     scheduler->events->last_event_end = atomic_load(&child->slot->jobs.head);
     jobq__slot_wake(child->slot);
     return true;

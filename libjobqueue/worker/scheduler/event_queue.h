@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * A bounded queue of events for listeners in the children. Events are delivered in order and at
- * most once.
+ * Carries events such as job.crashed and queue.paused to the application's listeners.
+ *
+ * These events arise in the dispatcher, the process that fetches jobs, which runs no application
+ * code. Each event therefore waits in this queue until it can be sent to one of the child
+ * processes, through the ring buffer that also carries that child's jobs. Events are delivered in
+ * order and at most once.
+ *
+ * The functions take the dispatcher's state, `scheduler`. The queue is scheduler->events.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_EVENT_QUEUE_H
 #define JOBQ_WORKER_SCHEDULER_EVENT_QUEUE_H
@@ -19,22 +25,33 @@ typedef struct jobq__pending_event {
 typedef struct jobq__event_queue {
     jobq__pending_event *first, *last;
     size_t count;
-    jobq__child_state *listener; /* the child that received the last event, or NULL */
-    uint64_t last_event_end;     /* the position after that event in the child's ring buffer */
+
+    /* Until a child has read its event, it also gets the following ones, to keep them in order. */
+    jobq__child_state *last_recipient; /* of the last event, or NULL */
+    uint64_t last_event_end; /* the position after that event in the child's ring buffer */
 } jobq__event_queue;
 
-/* Sends the waiting events to children, as far as those can take them. */
-void jobq__event_queue_deliver(jobq__scheduler *scheduler);
-/* Whether an event is waiting for a child, or may follow from a job whose child is exiting. */
-bool jobq__event_queue_pending(const jobq__scheduler *scheduler);
-void jobq__event_queue_drop(jobq__scheduler *scheduler); /* removes the oldest event */
-/* Both functions drop the event if the queue is full. */
+/* ---- adding events --------------------------------------------------------------------------- */
+
+/* An event is discarded if it has no listener or the queue is full. */
+
+/* Queues an event about `inflight`, a job that this worker has reserved. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error);
-
-/* Queues an event that has no job. `queue` may be empty. */
+/* Queues an event that has no job, with `n` fields of data. `queue` is the name of the job queue
+ * that it concerns, or empty. */
 void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
                            const jobq_event_field *data, size_t n);
+
+/* ---- delivering events ----------------------------------------------------------------------- */
+
+/* Sends the waiting events to children, as far as those can take them. */
+void jobq__event_queue_deliver(jobq__scheduler *scheduler);
+/* Removes the oldest event. The queue must not be empty. */
+void jobq__event_queue_drop(jobq__scheduler *scheduler);
+/* Whether an event is queued or may soon be. The latter applies while a child is exiting because of
+ * a job, since that job's events are queued only after the exit. */
+bool jobq__event_queue_pending(const jobq__scheduler *scheduler);
 
 #endif

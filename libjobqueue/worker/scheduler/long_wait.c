@@ -73,7 +73,7 @@ static int read_first_job(jobq__scheduler *scheduler, jobq_slice queue, uint8_t 
 
 static bool has_idle_child(const jobq__scheduler *scheduler)
 {
-    return scheduler->input.fetch.idle_children > 0;
+    return scheduler->input.fetch.children_with_room > 0;
 }
 
 /* Returns the wait of the queue's first ready job, 0 if there is none, or an error code. */

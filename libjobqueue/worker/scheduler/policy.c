@@ -314,7 +314,7 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 static bool waits_on_store(const jobq__policy_input *input)
 {
     return jobq__policy_queues_are_empty(input) && !in_outage(input) &&
-           !has_due_settlements(input) && input->fetch.idle_children > 0 &&
+           !has_due_settlements(input) && input->fetch.children_with_room > 0 &&
            jobs_to_fetch(input) > 0;
 }
 

@@ -54,15 +54,15 @@ typedef struct {
 
     /* Whether to fetch: what the children can accept, and what is known about the queues. */
     struct {
-        int64_t demand;         /* jobs that the children could accept now */
-        int64_t idle_children;  /* children with room for a job */
-        int64_t rest_until_ms;  /* end of the pause between jobs (the option `rest`) */
-        bool vetoed;            /* `looping` event listeners refuse new jobs in every child */
-        bool no_room;           /* postponed jobs have filled the worker's table of jobs */
-        bool round_pending;     /* a due round (see round_at_ms) may yet make jobs ready */
-        bool store_empty;       /* the last fetch exhausted the queues */
-        bool ready_jobs_locked; /* the last fetch skipped locked jobs */
-        bool may_have_jobs;     /* jobs may have become ready since the last fetch */
+        int64_t demand;             /* jobs that the children could accept now */
+        int64_t children_with_room; /* how many could start another job */
+        int64_t rest_until_ms;      /* end of the pause between jobs (the option `rest`) */
+        bool vetoed;                /* `looping` event listeners refuse new jobs in every child */
+        bool no_room;               /* postponed jobs have filled the worker's table of jobs */
+        bool round_pending;         /* a due round (see round_at_ms) may yet make jobs ready */
+        bool store_empty;           /* the last fetch exhausted the queues */
+        bool ready_jobs_locked;     /* the last fetch skipped locked jobs */
+        bool may_have_jobs;         /* jobs may have become ready since the last fetch */
     } fetch;
 
     /* Failed store calls (outage.h) and their consequences. */

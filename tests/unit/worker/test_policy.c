@@ -23,7 +23,7 @@ static const jobq__policy_input idle_worker = {
     .now_ms = NOW,
     .lease_ms = 30000,
     .limits = {.started_ms = 1000, .max_reserve_failures = 5},
-    .fetch = {.demand = 2, .idle_children = 2, .store_empty = true},
+    .fetch = {.demand = 2, .children_with_room = 2, .store_empty = true},
     .deadlines = {.renew_at_ms = NOW + 8000},
 };
 
@@ -46,8 +46,8 @@ CHANGE(store_not_empty, input->fetch.store_empty = false)
 CHANGE(prefetch, input->fetch.store_empty = false; input->fetch.demand = 200;
        input->jobs.prefetched = 50)
 CHANGE(full, input->fetch.store_empty = false; input->fetch.demand = 0;
-       input->fetch.idle_children = 0; input->jobs.assigned = 2)
-CHANGE(prefetch_demand_only, input->fetch.demand = 5; input->fetch.idle_children = 0;
+       input->fetch.children_with_room = 0; input->jobs.assigned = 2)
+CHANGE(prefetch_demand_only, input->fetch.demand = 5; input->fetch.children_with_room = 0;
        input->jobs.assigned = 2)
 CHANGE(results, input->jobs.unsettled = 3; input->jobs.assigned = 1)
 CHANGE(lease_due, input->deadlines.renew_at_ms = NOW)
@@ -57,7 +57,7 @@ CHANGE(resting, input->fetch.store_empty = false; input->fetch.rest_until_ms = N
 
 CHANGE(once_fresh, input->limits.once = true; input->fetch.store_empty = false)
 CHANGE(once_running, input->limits.once = true; input->fetch.store_empty = false;
-       input->jobs.assigned = 1; input->fetch.idle_children = 1; input->fetch.demand = 1)
+       input->jobs.assigned = 1; input->fetch.children_with_room = 1; input->fetch.demand = 1)
 CHANGE(once_ran, input->limits.once = true; input->jobs.total_run = 1)
 CHANGE(once_none, input->limits.once = true)
 CHANGE(max_near, input->limits.max_jobs = 10; input->jobs.total_run = 7; input->jobs.assigned = 2;
@@ -75,7 +75,7 @@ CHANGE(both_limits, input->limits.max_time_ms = 9000; input->limits.max_jobs = 3
        input->jobs.total_run = 3)
 CHANGE(empty, input->limits.stop_when_empty = true)
 CHANGE(empty_but_running, input->limits.stop_when_empty = true; input->jobs.assigned = 1;
-       input->fetch.demand = input->fetch.idle_children = 1)
+       input->fetch.demand = input->fetch.children_with_room = 1)
 CHANGE(empty_but_unsettled, input->limits.stop_when_empty = true; input->jobs.unsettled = 1)
 CHANGE(empty_but_due, input->limits.stop_when_empty = true; input->deadlines.maintain_at_ms = NOW)
 CHANGE(empty_but_not_fetched, input->limits.stop_when_empty = true;
@@ -93,10 +93,10 @@ CHANGE(empty_for, input->limits.stop_when_empty_for_ms = 3000;
 
 CHANGE(term_idle, input->control.stop = JOBQ__SHUTDOWN_DRAIN)
 CHANGE(term_running, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0; input->fetch.store_empty = false)
+       input->fetch.demand = input->fetch.children_with_room = 0; input->fetch.store_empty = false)
 CHANGE(term_prefetched, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.prefetched = 4)
 CHANGE(prefetched_only, input->jobs.prefetched = 3;
-       input->fetch.demand = input->fetch.idle_children = 0)
+       input->fetch.demand = input->fetch.children_with_room = 0)
 CHANGE(term_results, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.unsettled = 4)
 CHANGE(term_twice, input->control.stop = JOBQ__SHUTDOWN_HARD; input->jobs.assigned = 1)
 CHANGE(term_no_maintenance, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 1;
@@ -121,9 +121,11 @@ CHANGE(control_changed_again, input->control.read_at_ms = NOW + 60)
 CHANGE(control_changed_in_outage, input->control.read_at_ms = 1; input->outage.failures = 1;
        input->outage.retry_at_ms = NOW + 700)
 CHANGE(busy_poll_due, input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0; input->control.poll_at_ms = NOW - 1)
+       input->fetch.demand = input->fetch.children_with_room = 0;
+       input->control.poll_at_ms = NOW - 1)
 CHANGE(busy_poll_soon, input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0; input->control.poll_at_ms = NOW + 20)
+       input->fetch.demand = input->fetch.children_with_room = 0;
+       input->control.poll_at_ms = NOW + 20)
 CHANGE(busy_and_exchange, input->jobs.assigned = 2; input->jobs.unsettled = 2;
        input->control.poll_at_ms = NOW - 1)
 CHANGE(idle_poll_due, input->control.poll_at_ms = NOW - 1)
@@ -147,7 +149,7 @@ CHANGE(outage_renewable, input->outage.failures = 1; input->outage.retry_at_ms =
 CHANGE(outage_renewable_soon, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
        input->deadlines.renew_at_ms = NOW + 300; input->outage.renewals_succeed = true)
 CHANGE(outage_over, input->outage.failures = 1; input->outage.retry_at_ms = NOW - 700;
-       input->jobs.assigned = 2; input->fetch.demand = input->fetch.idle_children = 0;
+       input->jobs.assigned = 2; input->fetch.demand = input->fetch.children_with_room = 0;
        input->fetch.may_have_jobs = true)
 CHANGE(outage_five_failures, input->outage.failures = 5; input->outage.retry_at_ms = NOW + 700)
 CHANGE(outage_no_failure_limit, input->outage.failures = 500;
@@ -177,7 +179,7 @@ CHANGE(hooks_alternate, input->hooks.should_fetch = input->hooks.is_fetching = t
        input->fetch.store_empty = false)
 CHANGE(hooks_first, input->hooks.should_fetch = true; input->fetch.store_empty = false)
 CHANGE(hooks_no_demand, input->hooks.should_fetch = true;
-       input->fetch.demand = input->fetch.idle_children = 0; input->jobs.assigned = 2)
+       input->fetch.demand = input->fetch.children_with_room = 0; input->jobs.assigned = 2)
 CHANGE(hooks_stopped, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->hooks.should_fetch = true)
 CHANGE(hooks_paused, input->control.paused = input->hooks.should_fetch = true)
 CHANGE(hooks_all_paused, input->control.all_paused = input->hooks.should_fetch = true)
@@ -186,31 +188,31 @@ CHANGE(hooks_pending_once,
        input->jobs.total_run = 1)
 CHANGE(hooks_pending_running, input->limits.max_jobs = input->jobs.total_run = 3;
        input->hooks.pending = true; input->jobs.assigned = input->hooks.unfinished = 1;
-       input->fetch.idle_children = input->fetch.demand = 1)
+       input->fetch.children_with_room = input->fetch.demand = 1)
 CHANGE(hooks_expected, input->limits.max_jobs = input->jobs.total_run = 3;
        input->hooks.expected = true; input->jobs.unsettled = 1)
 CHANGE(hooks_pending_empty, input->limits.stop_when_empty = input->hooks.pending = true;
        input->hooks.poll_at_ms = NOW + 70)
 CHANGE(hooks_with_last_job, input->limits.max_jobs = 3; input->jobs.total_run = 2;
        input->jobs.assigned = input->hooks.unfinished = 1;
-       input->fetch.idle_children = input->fetch.demand = 1; input->fetch.store_empty = false)
+       input->fetch.children_with_room = input->fetch.demand = 1; input->fetch.store_empty = false)
 CHANGE(hooks_pending_in_outage, input->limits.once = input->hooks.pending = true;
        input->jobs.total_run = 1; input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700)
-CHANGE(vetoed, input->fetch.vetoed = true; input->fetch.demand = input->fetch.idle_children = 0;
-       input->fetch.store_empty = false)
+CHANGE(vetoed, input->fetch.vetoed = true;
+       input->fetch.demand = input->fetch.children_with_room = 0; input->fetch.store_empty = false)
 CHANGE(vetoed_empty, input->fetch.vetoed = input->limits.stop_when_empty = true;
-       input->fetch.demand = input->fetch.idle_children = 0; input->fetch.store_empty = false)
+       input->fetch.demand = input->fetch.children_with_room = 0; input->fetch.store_empty = false)
 
 CHANGE(key_release, input->jobs.pending_starts = 1; input->jobs.prefetched = 1;
-       input->fetch.demand = input->fetch.idle_children = 1)
+       input->fetch.demand = input->fetch.children_with_room = 1)
 CHANGE(key_release_in_outage, input->jobs.pending_starts = 1; input->jobs.prefetched = 1;
        input->outage.failures = 1; input->outage.retry_at_ms = NOW + 30)
 CHANGE(progress_due, input->deadlines.progress_at_ms = NOW - 5; input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0)
+       input->fetch.demand = input->fetch.children_with_room = 0)
 CHANGE(progress_due_soon, input->deadlines.progress_at_ms = NOW + 20; input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0)
+       input->fetch.demand = input->fetch.children_with_room = 0)
 CHANGE(child_poll_soon, input->deadlines.children_at_ms = NOW + 7; input->jobs.assigned = 2;
-       input->fetch.demand = input->fetch.idle_children = 0)
+       input->fetch.demand = input->fetch.children_with_room = 0)
 CHANGE(progress_due_draining, input->control.stop = JOBQ__SHUTDOWN_DRAIN;
        input->deadlines.progress_at_ms = NOW; input->jobs.assigned = 1)
 CHANGE(metrics_due, input->deadlines.metrics_at_ms = NOW)

@@ -627,7 +627,7 @@ static void test_short_hooks_raise_the_allowance(void **state)
     assign(f);
     jobq__prefetch_reset(&f->scheduler->prefetch);
     result = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(*result));
-    *result = (jobq__result_message){.delivery = start_job(f, 0)->delivery->number,
+    *result = (jobq__result_message){.delivery_number = start_job(f, 0)->delivery->number,
                                      .outcome = JOBQ_OUTCOME_DONE};
     jobq__ring_publish(&slot->results, sizeof(*result));
     jobq__results_read(f->scheduler);
