@@ -113,7 +113,7 @@ static size_t check_writes(attachments job, jobq__attachment_writes writes)
             if (jobq__slice_equal(job.slots[slot].key, writes.items[i].key))
                 job.slots[slot].value = writes.items[i].value;
         after = summarize(&job);
-        require(after.pending == before.pending && after.has_records == before.has_records);
+        require(after.pending == before.pending && after.has_used_undos == before.has_used_undos);
         require(after.commit_position == before.commit_position);
         require(after.is_requested == before.is_requested || after.done == 0);
     }

@@ -230,7 +230,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 
     /* A fresh retry discards the steps, but must keep the records of their undos. The state of the
      * undos can also forbid discarding the steps, which a dry run reveals. */
-    checker->keeps_undos = is_fresh && undos.has_records;
+    checker->keeps_undos = is_fresh && undos.has_used_undos;
     if (rc == 0 && checker->keeps_undos)
         rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);
     jobq__batch_free(&batch);

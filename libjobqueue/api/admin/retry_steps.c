@@ -242,7 +242,7 @@ static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_
     jobq__stored_step from = {0};
     int rc;
 
-    if ((undos.is_requested && undos.pending > 0) || undos.has_unfinished)
+    if ((undos.is_requested && undos.pending > 0) || undos.has_unfinished_undo)
         return refuse(job, how, "its undos have not finished; a plain retry continues them");
     if (title && undos.done > 0)
         return refuse(job, how, "it was undone, so it can only begin again; use a plain retry");

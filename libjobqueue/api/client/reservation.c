@@ -100,7 +100,7 @@ static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
     const int own_counter = jobq__outcome_counter[outcome];      /* -1 if the outcome has none */
     const bool is_suspended = outcome == JOBQ_OUTCOME_SUSPENDED; /* as by the job's sleep() */
     /* A framework can name another cause, for example if it fails a job without running it. */
-    const bool has_other_cause = disposition->cause != JOBQ__CAUSE_OUTCOME;
+    const bool has_other_cause = disposition->cause != JOBQ__CAUSE_AS_REPORTED;
 
     if (own_counter >= 0)
         queue->counters[own_counter]++;
@@ -328,7 +328,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     if (was_already_done) { /* count it as done, whatever the caller has reported now */
         outcome = JOBQ_OUTCOME_DONE;
         disposition.op = JOBQ_OP_DONE;
-        disposition.cause = JOBQ__CAUSE_OUTCOME;
+        disposition.cause = JOBQ__CAUSE_AS_REPORTED;
     }
     reported = jobq__outcome_to_report(outcome, &disposition);
     record_metrics(res, reported, &disposition);

@@ -71,7 +71,7 @@ static jobq__outline_entry read_outline(listing *list, int64_t index)
 /* Returns the key by which the application refers to a member. The default is its number. */
 static const char *copy_key(listing *list, int64_t index, jobq_slice key)
 {
-    return copy_temporary(list, key.p ? key : jobq__member_default_key(&list->txn, index));
+    return copy_temporary(list, key.p ? key : jobq__member_default_label(&list->txn, index));
 }
 
 static void set_queue_and_job_id(listing *list, jobq_flow_member *member, int64_t index,

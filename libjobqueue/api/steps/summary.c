@@ -66,7 +66,7 @@ static const char *make_title(jobq__step_list *list, const char *name, int64_t o
 
 static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
 {
-    if (undos->has_unfinished) /* an undo has started, but has not succeeded */
+    if (undos->has_unfinished_undo) /* an undo has started, but has not succeeded */
         return JOBQ_UNDO_STATE_FAILED;
     if (undos->pending > 0)
         return undos->is_requested ? JOBQ_UNDO_STATE_FAILED : JOBQ_UNDO_STATE_PENDING;
@@ -91,7 +91,7 @@ static jobq_undo_state undo_state_of(const jobq__step_list *list)
         return undo_state_of_dead_job(undos);
     if (!undos->is_requested)
         return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
-    if (jobq__undos_are_in_progress(undos, last_run_before_retry(job)))
+    if (jobq__undo_request_applies(undos, last_run_before_retry(job)))
         return JOBQ_UNDO_STATE_UNDOING;
     /* The job was undone completely and then retried. The old request no longer applies. */
     return JOBQ_UNDO_STATE_NONE;

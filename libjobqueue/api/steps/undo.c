@@ -49,7 +49,7 @@ static int apply_undo_request(jobq_job *job)
         return rc;
     /* A fence is the serial number of a run. The retry fence is that of the last run before an
      * operator's retry, so a record with a higher fence was written after the retry. */
-    if (!jobq__undos_are_in_progress(&undos, jobq__job_retry_fence(job)))
+    if (!jobq__undo_request_applies(&undos, jobq__job_retry_fence(job)))
         return discard_undone_steps(job, &undos);
     job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));
     if (!job->undo_run)

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records why a job really failed when a framework applies its own retry rules.
+ * Makes a failed job show why it really failed, when its handler reports something else.
  *
  * For example, a Laravel job crashes on its last try. At the next delivery, Laravel fails it for
- * having too many attempts, without running it. That outcome alone would hide the crash. The
- * adapter therefore calls jobq_job_mark_not_attempted, and the dead job shows the reason and error
- * of the crash. jobq_job_mark_timed_out does the same for a timeout that the framework has handled.
+ * having too many attempts, without running it. The operator should see the crash instead:
  *
- * Both functions only leave a mark in job->cause, whose kind is otherwise JOBQ__CAUSE_OUTCOME.
- * jobq__job_apply_cause uses the mark when the attempt ends. An outcome says how one attempt ended,
- * and a reason says why a job is dead.
+ * 1. During that delivery, the Laravel adapter marks the job with jobq_job_mark_not_attempted.
+ * 2. When the attempt ends, jobq__job_apply_cause replaces the error with that of the crash.
+ *
+ * Three values are involved:
+ *
+ *     the outcome         how the handler says that this attempt ended: done, failed, ...
+ *     job->cause.kind     the adapter's mark, or JOBQ__CAUSE_AS_REPORTED without one
+ *     job->cause.reason   what the job will show if it is dead, such as "crashed";
+ *                         with JOBQ__REASON_NONE, that follows from the outcome
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -36,6 +40,9 @@ static void set_cause(jobq_job *job, uint8_t kind, uint8_t reason)
     job->cause.reason = reason;
 }
 
+/* ---- an adapter's marks ---------------------------------------------------------------------- */
+
+/* The framework has handled the job's timeout itself, so the outcome will not show it. */
 void jobq_job_mark_timed_out(jobq_job *job)
 {
     if (job)
@@ -62,6 +69,7 @@ static void adopt_previous_abort(jobq_job *job)
         job->previous_error = (jobq__job_error){.message = last.message};
 }
 
+/* The framework fails the job without running it, so an earlier attempt may be to blame. */
 void jobq_job_mark_not_attempted(jobq_job *job)
 {
     if (!job)
@@ -74,14 +82,17 @@ void jobq_job_mark_not_attempted(jobq_job *job)
     jobq__error_clear();
 }
 
+/* ---- the end of the attempt ------------------------------------------------------------------ */
+
 /* The library can decide that a job must fail whatever its handler reports, for example because a
- * compensation has failed. jobq__job_force_failure has then saved an outcome, a reason and an error
- * (in suspension_error), which replace the handler's. */
+ * saga's compensation has failed. jobq__job_force_failure has then suspended the handler and saved
+ * an outcome, an error and possibly a reason, which replace the handler's. Without a reason, the
+ * error may supply one, as in adopt_step_abort. */
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
     job->job_error = job->suspension_error;
-    set_cause(job, JOBQ__CAUSE_OUTCOME,
+    set_cause(job, JOBQ__CAUSE_AS_REPORTED,
               job->forced_reason ? job->forced_reason
                                  : find_abort_reason(job->job_error.class_name.p));
 }
@@ -100,7 +111,7 @@ static void apply_mark(jobq_job *job, jobq_outcome *outcome)
 
     if (job->suspended || !is_done_or_failed) {
         /* The job will continue, for example after a release, so the mark is dropped. */
-        set_cause(job, JOBQ__CAUSE_OUTCOME, JOBQ__REASON_NONE);
+        set_cause(job, JOBQ__CAUSE_AS_REPORTED, JOBQ__REASON_NONE);
     } else if (job->cause.kind == JOBQ__CAUSE_TIMEOUT) {
         if (*outcome == JOBQ_OUTCOME_FAILED)
             *outcome = JOBQ_OUTCOME_TIMED_OUT;
@@ -118,9 +129,10 @@ static void adopt_step_abort(jobq_job *job)
     job->cause.reason = find_abort_reason(job->job_error.class_name.p);
 }
 
+/* Called before the outcome is stored. May change *outcome, the job's error and job->cause. */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
 {
-    const bool is_marked = job->cause.kind != JOBQ__CAUSE_OUTCOME;
+    const bool is_marked = job->cause.kind != JOBQ__CAUSE_AS_REPORTED;
 
     if (job->must_fail)
         apply_forced_failure(job, outcome);

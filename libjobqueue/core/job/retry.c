@@ -515,7 +515,7 @@ static void decide_permanent_failure(decision *d)
     /* The cause is normally the outcome itself. It differs if a framework such as Laravel has
      * failed the job over a timeout or an earlier crash. The framework has then reported the
      * failure too, and the job's `failed` callback must not repeat that. */
-    d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
+    d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_AS_REPORTED;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
 

@@ -87,7 +87,7 @@ void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *recor
 /* What really ended an attempt. For example, Laravel reports "too many attempts" for a job whose
  * last try has crashed, but the dead job should show the crash (cause.c). */
 enum {
-    JOBQ__CAUSE_OUTCOME,        /* what the outcome says */
+    JOBQ__CAUSE_AS_REPORTED,    /* what the outcome says */
     JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
     JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
 };
@@ -127,7 +127,7 @@ static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
         (outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
          outcome == JOBQ_OUTCOME_STOPPED))
         return JOBQ_OUTCOME_SUSPENDED;
-    if (disposition->cause == JOBQ__CAUSE_OUTCOME)
+    if (disposition->cause == JOBQ__CAUSE_AS_REPORTED)
         return outcome;
     return disposition->cause == JOBQ__CAUSE_TIMEOUT ? JOBQ_OUTCOME_TIMED_OUT
                                                      : JOBQ_OUTCOME_UNSTARTED;

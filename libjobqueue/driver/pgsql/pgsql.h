@@ -10,6 +10,9 @@
  * A worker alternates between two operations. An "exchange" stores the outcomes of finished jobs
  * ("settlements") and reserves new jobs. If there were no new jobs, a "wait" sleeps until a NOTIFY
  * arrives. A connection that has registered for these notifications is a "listener".
+ *
+ * This header has three parts: the constants that C and SQL must agree on, the state of a
+ * connection (pgsql_store), and the functions, by source file.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -20,19 +23,22 @@
 #include "util/error.h"
 
 enum {
-    PG_QUEUE_MAX = 129, /* bytes in a queue name, including the prefix of an internal queue */
-    PG_SCHEMA_MAX = 63,
-    PG_CACHED_QUEUES = 64,
+    PG_QUEUE_MAX = 129,     /* bytes in a queue name, including the prefix of an internal queue */
+    PG_SCHEMA_MAX = 63,     /* bytes in a schema name */
+    PG_CACHED_QUEUES = 64,  /* queues for which a connection keeps a pgsql_marks */
     PG_MAX_STATEMENTS = 80, /* more than the number of queries */
-    PG_MAX_WAKEUPS = 32
+    PG_MAX_WAKEUPS = 32     /* pgsql_wakeup timers that can run at once */
 };
 
-/* The bits of an item in the parameter `flags` of a batch push. A JOURNALED job belongs to a flow
- * (a chain, batch or graph), and the result of a TRACKED job is kept. */
+/* ---- the formats of parameters, results and notifications ------------------------------------ */
+
+/* The flags of each job in a batch push. The end of a JOURNALED job is reported to its flow (a
+ * chain, batch or graph). The result of a TRACKED job is kept. */
 enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2, PG_ITEM_TRACKED = 4 };
 
-/* The integers that settle.c sends to the stored function settle_many() for each settlement. Those
- * without a comment are the fields of jobq_counters. */
+/* An exchange sends its settlements as one flat array, with PG_FIELD_COUNT integers for each job.
+ * These are the offsets within one job's part. Those without a comment are the job's retry
+ * counters, which jobq_counters describes. */
 enum {
     PG_FIELD_SEQ,    /* the job's primary key */
     PG_FIELD_NONCE,  /* the random number that identifies this reservation */
@@ -54,18 +60,25 @@ enum {
     PG_FIELD_ENDS_SERIES, /* the last of several similar settlements that are applied together */
     PG_FIELD_COUNT
 };
-/* The integers and strings that describe a failure hook, the internal job that runs a dead job's
- * `failed` callback. PG_HOOK_NUMBERS and PG_HOOK_STRINGS are their counts. POSITION says which
- * of the call's jobs the hook belongs to. */
-enum { PG_HOOK_POSITION, PG_HOOK_VERSION, PG_HOOK_RANK, PG_HOOK_DUE, PG_HOOK_NUMBERS };
+
+/* When a job dies, the same call pushes its failure hook, an internal job that runs the `failed`
+ * callback. Hooks are sent in two flat arrays, one of integers and one of strings. These are the
+ * offsets within one hook's part of each. */
+enum {
+    PG_HOOK_POSITION, /* which of the call's jobs the hook belongs to */
+    PG_HOOK_VERSION,
+    PG_HOOK_RANK,
+    PG_HOOK_DUE, /* see jobq__pgsql_encode_due */
+    PG_HOOK_NUMBER_COUNT
+};
 enum {
     PG_HOOK_ID,
     PG_HOOK_QUEUE,
     PG_HOOK_NAME,
-    PG_HOOK_KEY,
+    PG_HOOK_KEY, /* its unique key */
     PG_HOOK_HEADER,
     PG_HOOK_BODY,
-    PG_HOOK_STRINGS
+    PG_HOOK_STRING_COUNT
 };
 
 /* Given to list_jobs() instead of a state, this selects the jobs that wait for a retry. */
@@ -75,11 +88,11 @@ enum { PG_LIST_RETRYING = -1 };
  * and learns of job events from the table `journal`. The stored function kv_read() reads both, and
  * returns these columns. PART says what kind of row it is, and NUMBERS is an array of integers. */
 enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
-/* The values of the column PART. */
+/* The values of the column PART. sql/functions/kv.sql describes the columns of each. */
 enum {
-    PG_KV_SUMMARY, /* the first row. NUMBERS: busy, now_ms, wake_at_ms, flags */
-    PG_KV_KEY,     /* NUMBERS: the key's position in the request, counting from 1. DATA: value */
-    PG_KV_RANGE,   /* likewise for a range. NAME: a key, or NULL for one that did not fit */
+    PG_KV_SUMMARY, /* the first row: the time and the coordinator's status */
+    PG_KV_KEY,     /* the value of a requested key */
+    PG_KV_RANGE,   /* a key and its value from a requested range of keys */
     PG_KV_ENTRY,   /* a journal entry (journal.c) */
     PG_KV_ARRIVAL  /* a journal entry about jobs that have begun to wait for a limit */
 };
@@ -108,6 +121,9 @@ enum {
     PG_INT8_ARRAY = 1016,
 };
 
+/* ---- the state of a connection --------------------------------------------------------------- */
+
+/* An entry in the cache of prepared statements. */
 typedef struct {
     const char *sql;     /* the query's template; its address identifies the statement */
     char *expanded;      /* with the schema's name filled in */
@@ -127,12 +143,16 @@ enum {
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
-    bool had_full_scan;        /* until then, the marks are not used */
-    bool may_have_jobs;        /* the last exchange reserved jobs here, or skipped the queue */
-    int64_t epoch;             /* the server increments its copy to invalidate the marks */
+    bool had_full_scan; /* until then, the marks are not used */
+    bool may_have_jobs; /* the last exchange reserved jobs here, or skipped the queue */
+    /* A requeued job can land before a mark. The server then increments the queue's epoch, and
+     * ignores marks that are sent with an older one. */
+    int64_t epoch;
+
     int64_t full_scan_at_us;   /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
-    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS]; /* the mark of each rank */
+
+    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS]; /* each mark's due time and primary key */
 } pgsql_marks;
 
 /* A wakeup is a notification that asks one chosen listener to fetch, so that one job does not wake
@@ -143,7 +163,8 @@ typedef struct {
     char payload[PG_QUEUE_MAX + 64];
 } pgsql_wakeup;
 
-/* Times whose names end in _us are monotonic, unless they are a backend's start time. */
+/* The driver's handle. A backend is the server process of a connection, and is identified by its
+ * pid and start time. All other times that end in _us are on the monotonic clock. */
 typedef struct pgsql_store {
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
@@ -169,32 +190,36 @@ typedef struct pgsql_store {
     bool sent;         /* the current request was completely written */
     bool unreplicated; /* the wait for synchronous standbys was cancelled */
 
-    /* scan_start.c. The due mark is the time up to which all due and expired jobs have been
-     * handled. */
+    /* scan_start.c: where the scans for ready jobs start. */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_created; /* includes entries that were evicted since */
-    int64_t due_mark;           /* -1 = none */
-    int64_t full_due_scan_at_us, full_due_scan_cost_us; /* of the last such scan */
 
-    /* wait.c: the row in the `listener` table. */
-    int64_t listener_key;
+    /* scan_start.c: a "due scan" looks for delayed and expired jobs whose time has come. It starts
+     * at due_mark, the time up to which all have been handled. -1 asks for a full scan. */
+    int64_t due_mark;
+    int64_t full_due_scan_at_us, full_due_scan_cost_us; /* when the last full one ran; how long */
+
+    /* wait.c: this connection's registration in the table `listener`. A push sends a NOTIFY only if
+     * its queue has a listener. */
+    int64_t listener_key;        /* identifies this listener */
     int64_t listener_expires_us; /* 0 = not registered */
     int64_t listener_hash;       /* of the registered queues */
-    int64_t registered_us;
-    int64_t wait_ended_us;
+    int64_t registered_us;       /* when it registered */
+    int64_t wait_ended_us;       /* a worker that stays busy for long after this unregisters */
     /* A watch is a long list of queues that is registered once for many waits. */
     uint64_t watch_hash;    /* of the registered list */
     int64_t watch_renew_us; /* when to register it again; 0 = not registered */
 
-    /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
-     * next delayed job is due. The queues count as empty until a notification arrives. */
-    int64_t found_empty_us; /* 0 = not known */
-    int64_t empty_hash, empty_due_us;
+    /* wait.c: if an exchange has just found its queues empty, the next wait can sleep without a
+     * query, until a notification arrives or their next delayed job is due. */
+    int64_t found_empty_us; /* the time of that exchange; 0 = there was none */
+    int64_t empty_queues_hash, empty_until_us;
+
     int64_t control_version; /* the last seen count of pauses, restarts and cancel requests */
 
     /* wait.c: if another transaction has locked a ready job, each wait finds the job and each
      * exchange skips it. These fields detect that busy loop and slow it down. */
-    bool check_found_job;        /* the last wait ended because a query found work */
+    bool wait_found_job;         /* the last wait ended because a query found work */
     bool ready_job_seems_locked; /* the exchange after that wait reserved nothing */
     int64_t locked_backoff_ms;   /* the pause before the next try */
 
@@ -212,11 +237,15 @@ extern const jobq_driver jobq__pgsql_driver;
  * succeeds, the operation ends with leave, which returns `rc`. */
 int jobq__pgsql_enter(pgsql_store *store);
 int jobq__pgsql_leave(pgsql_store *store, int rc);
+/* Gives the current operation another read_timeout_ms from now. */
 void jobq__pgsql_restart_deadline(pgsql_store *store);
+/* Closes the connection, and forgets its prepared statements, notifications and marks. */
 void jobq__pgsql_disconnect(pgsql_store *store);
 /* Opens store->conn, trying each host in turn. */
 int jobq__pgsql_dial(pgsql_store *store);
+/* Whether a DSN may pass this option on to libpq. */
 bool jobq__pgsql_accepts_option(const char *name);
+/* Common libpq options, for spelling suggestions. Ends with NULL. */
 extern const char *const jobq__pgsql_client_options[];
 
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
@@ -233,7 +262,7 @@ typedef struct {
     int formats[PG_MAX_PARAMS];
 } pgsql_params;
 
-/* An absent slice becomes NULL. */
+/* Each of these adds one parameter. A slice with a NULL pointer becomes SQL NULL. */
 void jobq__pgsql_add_null(pgsql_params *args, Oid type);
 void jobq__pgsql_add_bool(pgsql_params *args, bool value);
 void jobq__pgsql_add_int(pgsql_params *args, int64_t value); /* bigint */
@@ -250,7 +279,8 @@ void jobq__pgsql_append_int(pgsql_params *args, int64_t value); /* of the array'
 
 /* Reads an integer or boolean. NULL is returned as 0. */
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column);
-/* Copies a value into the batch. NULL becomes an absent slice. Returns false if out of memory. */
+/* Copies a value into memory that `out` owns, and points *to at it. SQL NULL becomes a NULL slice.
+ * Returns false if out of memory. */
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to);
 
 /* An iterator over an array value. */
@@ -311,8 +341,8 @@ bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or 
 
 /* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
-/* Returns 1 if the schema is current. Otherwise adds a finding and returns 0, or returns an
- * error. */
+/* For `jobqueue doctor`. Returns 1 if the schema is current, 0 after adding the problem to the
+ * report, or an error code. */
 int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report);
 /* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
@@ -328,11 +358,15 @@ void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exch
 /* Checks whether any of these queues has a ready job, including locked ones. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out);
+
+/* Below, `payload` is the text of a wakeup's notification. Returns the queue that it names. */
 const char *jobq__pgsql_wakeup_queue(const char *payload);
 /* Starts the timer of a wakeup. Returns false if there is no space; the caller must fetch now. */
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload);
+/* Stops that timer, because a listener has acknowledged the wakeup. */
 void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload);
-int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store); /* INT64_MAX if there is none */
+/* Returns when the first timer is due, or INT64_MAX if there is none. */
+int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store);
 /* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */
 void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                                   size_t count);
@@ -350,8 +384,10 @@ void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cos
 /* Moves the mark of a rank to a job that has just been reserved. */
 void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms);
-/* Moves the marks of the ranks after `rank` back to the beginning. */
+/* Called when a full scan has stopped at `rank` with enough jobs. The later ranks may still have
+ * jobs before their marks, so those marks go back to the beginning. */
 void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank);
+/* Forgets the marks of all queues, and the due mark. */
 void jobq__pgsql_reset_marks(pgsql_store *store);
 /* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
 int64_t jobq__pgsql_begin_due_scan(pgsql_store *store);
@@ -361,8 +397,9 @@ void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us,
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 
-/* Below, `summary` iterates over the array of integers in the first row of a result. Each
- * reader consumes its own part. */
+/* One query can do several things, such as settling and reserving jobs. Each part has an "add"
+ * function for its parameters and a "read" function for its results. The parts share one array of
+ * integers in the result, the `summary`, from which each consumes its own elements. */
 
 /* push.c. Encodes a due time: 0 is now, a positive value is a time and a negative one is a
  * delay. */
@@ -398,12 +435,14 @@ void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
+/* driver/driver.h documents all of these. */
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page);
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out);
 extern const jobq_tx_dialect jobq__pgsql_tx_dialect;
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 
+/* Declares the operations that every driver has: jobq__pgsql_push, jobq__pgsql_exchange, ... */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, pgsql)
 
 #endif

@@ -34,12 +34,12 @@ static void append_hook_numbers(pgsql_params *args, int64_t position, const jobq
 
 static void append_hook_strings(pgsql_params *args, const jobq_push *hook)
 {
-    const jobq_slice strings[PG_HOOK_STRINGS] = {
+    const jobq_slice strings[PG_HOOK_STRING_COUNT] = {
         [PG_HOOK_ID] = hook->id,      [PG_HOOK_QUEUE] = hook->queue,   [PG_HOOK_NAME] = hook->name,
         [PG_HOOK_KEY] = hook->unique, [PG_HOOK_HEADER] = hook->header, [PG_HOOK_BODY] = hook->body,
     };
 
-    for (size_t i = 0; i < PG_HOOK_STRINGS; i++)
+    for (size_t i = 0; i < PG_HOOK_STRING_COUNT; i++)
         jobq__pgsql_append_slice(args, strings[i]);
 }
 
@@ -50,11 +50,11 @@ void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params 
 
     for (size_t i = 0; i < count; i++)
         hooks += jobs[i].failure_hook != NULL;
-    jobq__pgsql_add_array(args, PG_INT8, hooks * PG_HOOK_NUMBERS);
+    jobq__pgsql_add_array(args, PG_INT8, hooks * PG_HOOK_NUMBER_COUNT);
     for (size_t i = 0; i < count; i++)
         if (jobs[i].failure_hook)
             append_hook_numbers(args, (int64_t)i + 1, jobs[i].failure_hook);
-    jobq__pgsql_add_array(args, PG_BYTEA, hooks * PG_HOOK_STRINGS);
+    jobq__pgsql_add_array(args, PG_BYTEA, hooks * PG_HOOK_STRING_COUNT);
     for (size_t i = 0; i < count; i++)
         if (jobs[i].failure_hook)
             append_hook_strings(args, jobs[i].failure_hook);
@@ -215,13 +215,13 @@ static void add_settlement_hooks(pgsql_params *args, const settlement_list *list
 
     for (size_t i = 0; i < list->count; i++)
         hook_count += list->items[i].failure_hook != NULL;
-    add_array_or_null(args, PG_INT8, hook_count * PG_HOOK_NUMBERS);
+    add_array_or_null(args, PG_INT8, hook_count * PG_HOOK_NUMBER_COUNT);
     for (size_t i = 0; i < list->count; i++) {
         position += !is_short(list, i);
         if (list->items[i].failure_hook)
             append_hook_numbers(args, position, list->items[i].failure_hook);
     }
-    add_array_or_null(args, PG_BYTEA, hook_count * PG_HOOK_STRINGS);
+    add_array_or_null(args, PG_BYTEA, hook_count * PG_HOOK_STRING_COUNT);
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i].failure_hook)
             append_hook_strings(args, list->items[i].failure_hook);

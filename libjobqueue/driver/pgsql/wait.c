@@ -78,8 +78,8 @@ void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exch
     /* For end_wait_with_jobs(): a check saw a ready job, but could the exchange reserve it? */
     if (reserved > 0)
         store->locked_backoff_ms = 0;
-    store->ready_job_seems_locked = store->check_found_job && reserved == 0;
-    store->check_found_job = false;
+    store->ready_job_seems_locked = store->wait_found_job && reserved == 0;
+    store->wait_found_job = false;
 
     /* For can_skip_first_check(): if the exchange has emptied the queues while this connection was
      * registered, they stay empty until a notification arrives or a delayed job is due. */
@@ -87,9 +87,9 @@ void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exch
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
     store->found_empty_us = jobq__clock_mono_us();
-    store->empty_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
-                                              /* include_internal */ false);
-    store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
+    store->empty_queues_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
+                                                     /* include_internal */ false);
+    store->empty_until_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
 }
 
 /* ---- watches --------------------------------------------------------------------------------- */
@@ -456,8 +456,9 @@ static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *param
     /* With a watch, an exchange lists just the queues that have work, so the lists cannot be
      * compared. It is enough that the exchange's list was not empty. */
     if (params->watch)
-        return store->empty_hash != jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);
-    return store->empty_hash ==
+        return store->empty_queues_hash !=
+               jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);
+    return store->empty_queues_hash ==
            jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ false);
 }
 
@@ -472,7 +473,7 @@ static bool can_skip_first_check(const pgsql_store *store, const wait_state *sta
     const bool registered_recently = now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1];
     const bool is_still_empty = store->found_empty_us != 0 &&
                                 now_us - store->found_empty_us <= EMPTY_VALID_US &&
-                                now_us < store->empty_due_us;
+                                now_us < store->empty_until_us;
 
     if (awaits_job(state) || has_control_changed(store, state->params))
         return false;
@@ -519,7 +520,7 @@ static int end_wait_with_jobs(pgsql_store *store, wait_state *state)
     /* A job that stays locked must not hide a pause or restart. */
     if (store->ready_job_seems_locked && has_control_changed(store, state->params))
         return JOBQ_WAIT_CONTROL;
-    store->check_found_job = true;
+    store->wait_found_job = true;
     return store->ready_job_seems_locked ? back_off_from_locked_job(store, state) : JOBQ_WAIT_JOBS;
 }
 
@@ -539,7 +540,7 @@ static int wait_loop(pgsql_store *store, wait_state *state)
     int check_result = 0;
 
     if (!was_notified && can_skip_first_check(store, state))
-        set_timer(state, store->empty_due_us);
+        set_timer(state, store->empty_until_us);
     else
         check_result = check_store(store, state);
 

@@ -1,22 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Supports pauses and limits that apply only to some jobs of a queue, such as those with one tag.
+ * Supports pauses and limits that apply only to some jobs of a queue, such as those with one name.
  *
- * Jobs that wait for a limit are blocked. A lane holds the blocked jobs of one group (such as a
- * customer) to which the same pauses and limits apply, so that they do not hold up the group's
- * other jobs. The code that applies limits (doc/internals/coordination.md) sorts jobs into lanes
- * with two operations:
+ * A job that waits for a limit is "blocked". It waits in a list called a lane, until it is
+ * "admitted" and becomes ready. Normally each group of jobs, such as a customer, has one lane.
  *
- * - A peek reads the first jobs of some lanes without taking a lock. It can instead read admitted
- *   jobs, which have passed their limits and are ready.
- * - A move puts such a job into a lane, unless the job has changed since the peek.
+ * Suppose that the job name SendMail is paused. A SendMail job at the front of a lane would hold up
+ * that customer's other jobs. The code that applies limits (doc/internals/coordination.md)
+ * therefore gives it a separate lane, with the two operations of this file:
+ *
+ * 1. A peek reads the first jobs of some lanes, without taking a lock.
+ * 2. A move puts one of these jobs into another lane, unless it has changed since the peek.
+ *
+ * The same two steps can block an admitted job again. That frees its place in a limit when jobs of
+ * a higher priority keep it from starting.
  */
 #include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Runs one query for each range, which is a request for the first jobs of one lane. A range without
- * a lane asks for the admitted jobs below a priority. */
+/* Runs one query for each range of the request. A range asks for the first blocked jobs of its lane
+ * or, if the lane is NULL, for the admitted jobs below a priority. The rows carry the index `i` of
+ * their range. */
 static int peek_ranges(sqlite_store *store, jobq_peek *peek)
 {
     int64_t queue;
@@ -44,8 +49,8 @@ int jobq__sqlite_peek(void *store, jobq_peek *peek)
     return jobq__sqlite_leave_transaction(store, rc ? rc : peek_ranges(store, peek));
 }
 
-/* Makes a peeked job a blocked job of move->lane. Returns 0 also if it skips a changed job. With
- * goes_first, the job is placed ahead of the others in that lane. */
+/* Moves a peeked job, blocked or admitted, into move->lane. With goes_first, it is placed ahead of
+ * the others there. A job that has changed since the peek is skipped, which is not an error. */
 int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move)
 {
     const jobq_peeked_job *job = move->job;

@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Connects the fetching of jobs with concurrency limits, rate limits and pauses.
+ * Applies concurrency limits, rate limits and pauses when a worker fetches jobs.
  *
- * A job to which a limit applies is "blocked" until the coordinator "admits" it, which makes it
- * ready and sets its `admission`. After each fetch (a jobq_exchange), a worker asks this file:
+ * A job to which a limit applies waits in the state "blocked". The coordinator, which is code that
+ * the workers run in turn, "admits" it when the limit allows. The job is then ready, and counts
+ * against the limit. record->admission holds flags about this, or 0 if the job was not admitted.
  *
- * - How many blocked jobs should the coordinator admit now? That number is the "demand".
- * - Must a fetched job be blocked instead of started? A job with a group, such as a customer, is
- *   blocked by its push. Other jobs are pushed as ready, because producers do not know the limits.
+ * After each fetch (a jobq_exchange), a worker uses the three sections of this file:
+ *
+ * 1. It works out how many jobs the coordinator should admit, the "demand". Admitting only what
+ *    workers can take keeps a new customer from waiting behind another customer's backlog.
+ * 2. It checks the fetched jobs against the limits and pauses for particular jobs.
+ * 3. It blocks the fetched jobs that may not start. This is needed because producers do not know
+ *    the limits. They push a job as ready unless it has a group, such as a customer.
+ *
+ * `queue_flags` (JOBQ_QUEUE_*) is the coordinator's summary of a queue, which each fetch returns.
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -38,14 +45,16 @@ static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
     return queue_flags & JOBQ_QUEUE_LIMITED ? 0 : unadmitted;
 }
 
-/* Returns the lowest priority worth admitting after a full fetch. If the queue's `last` fetched job
- * has priority 5 and no group, more jobs like it may be ready. A job of priority 4 would then
- * occupy a place in its limit while it waits behind them. */
+/* Returns the lowest priority worth admitting, or 0 for any, after a fetch that got all the jobs it
+ * wanted. Suppose that the `last` job from this queue has priority 5 and no group. More jobs like
+ * it may be ready. An admitted job of priority 4 would only wait behind them, while it occupies a
+ * place in its limit. */
 static uint8_t min_priority_to_admit(const jobq_record *last)
 {
     return last && !jobq__group_is_user_defined(last->group) ? last->priority : 0;
 }
 
+/* Computes the demand of each queue of a fetch. `out` has one element per queue. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)
 {
     const jobq_record *record = exchange->out->first;
@@ -73,11 +82,16 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
     }
 }
 
-/* Whether a run of the coordinator (a round) could change anything.
+/* Whether a run of the coordinator (a round) is worth its store calls. It is if:
  *
- * The last round may have stored a cutoff priority. A cutoff of 5 means that it has admitted all
- * that it could from priority 5 up, and nothing below. With a min_priority of 3, a new round may
- * admit more jobs. With 7, it may revoke admissions. With 5, it has nothing to do. */
+ * - a timer or an unprocessed event is due;
+ * - the worker wants jobs, and the limits allow some blocked ones to run (HAS_RUNNABLE); or
+ * - admitted jobs may be below min_priority. The round would revoke their admissions, so that they
+ *   do not occupy their limits while they cannot start.
+ *
+ * A stream of priority 5 jobs should not cause a round after every fetch. A round therefore leaves
+ * a cutoff in the flags' upper bits. A cutoff of 5 means that it has admitted all that it could
+ * from priority 5 up, and nothing below. Only another min_priority can then change anything. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {
@@ -92,12 +106,15 @@ bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_
 
 /* ---- limits and pauses of particular jobs ---------------------------------------------------- */
 
-/* A "selector" is a job name, tag or argument that has a limit or pause. Blocked jobs wait in
- * "lanes", one for each combination of group and selectors. For example, if the job name SendMail
- * has a limit, the SendMail jobs of customer 42 have a lane of their own. record->group is the
- * lane's name: the group (or JOBQ__DEFAULT_GROUP), with the selectors as a suffix. */
+/* A limit or pause can apply to only the jobs with some name, tag or argument, its "selector".
+ *
+ * Suppose that the name SendMail has a limit. The SendMail jobs of customer 42 must not delay that
+ * customer's other jobs, so they are blocked in a list of their own, called a "lane". Its name is
+ * the group "42" with the selectors as a suffix, and is stored in record->group. Jobs that were
+ * pushed without a group use JOBQ__DEFAULT_GROUP. */
 
-/* Marks a fetched job as "held": the worker must block it because of a selector or pause. */
+/* A fetched job that such a limit or a pause keeps from starting is "held". That is only a note in
+ * memory, record->hold. The next section acts on it, and blocks the job in the store. */
 struct jobq__hold {
     jobq_slice lane; /* where the job will wait, unless it has a lane already */
 };
@@ -107,7 +124,8 @@ struct jobq__hold {
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
                     const jobq_record *record, jobq_slice selectors)
 {
-    /* A job has been counted only against the limits of the selectors in its lane's name. */
+    /* An admission counts a job only against the selectors in its lane's name. If the job matches
+     * any other selector, it has yet to pass that limit. */
     if (!jobq__selectors_include(jobq__lane_suffix(record->group), selectors))
         return true;
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
@@ -151,6 +169,7 @@ static void mark_held_in_queue(jobq__txn *txn, jobq_batch *fetched)
     }
 }
 
+/* Sets `hold` in all held jobs of a fetch. Returns 0 or an error code. */
 int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch)
 {
     int rc = 0;
@@ -180,12 +199,14 @@ static jobq_slice new_lane_if_blocked(const jobq_record *record)
     return record->hold ? record->hold->lane : jobq__slice_text(JOBQ__DEFAULT_GROUP);
 }
 
+/* Returns what the worker stores, in place of "done" or "retry", to block a fetched job. */
 jobq__disposition jobq__block_disposition(const jobq_record *record)
 {
     return (jobq__disposition){
         .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = new_lane_if_blocked(record)};
 }
 
+/* Whether a fetched job must be blocked instead of started. Call jobq__mark_held_jobs first. */
 bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
 {
     if (record->hold)
@@ -194,9 +215,11 @@ bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
      * it has started needs a new one. */
     if (record->admission)
         return record->admission & JOBQ_ADMISSION_STARTED;
-    return queue_flags & JOBQ_QUEUE_LIMITED;
+    return queue_flags & JOBQ_QUEUE_LIMITED; /* a limit on the whole queue */
 }
 
+/* Gives all fetched jobs back to the store without running them: blocks those that must wait, and
+ * requeues the others. A settlement is the request that ends one reservation. */
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags)
 {
     jobq_settlement *const settlements =
@@ -246,8 +269,10 @@ static bool is_mostly_held(const jobq_batch *batch)
 }
 
 /* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.
- * This fetches a large batch just to block the jobs that must wait, and requeues the rest. Returns
- * 1 if another batch is worthwhile, and otherwise 0 or an error code. */
+ * This fetches a large batch just to block the jobs that must wait, and requeues the rest.
+ *
+ * Returns 1 if the caller should repeat the call: most jobs were held, and more of those may be in
+ * the way of jobs that could run. Otherwise returns 0 or an error code. */
 int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
                            jobq_slice queue, jobq__metrics_buffer *metrics)
 {

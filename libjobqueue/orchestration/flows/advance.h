@@ -1,26 +1,41 @@
 /* SPDX-License-Identifier: MIT
  *
- * Advances flows (chains, batches and graphs): counts the jobs that have ended, and pushes the jobs
- * and callbacks that waited for them. This is part of a "round", one transaction of a queue's
- * background work (coordinator/round.h). Its input is the due timers and the new entries of the
- * queue's journal, which is its event log. See doc/internals/flows.md.
+ * Advances flows (chains, batches and graphs of jobs). For example, in the chain A, B:
+ *
+ * 1. A is done. The store writes an entry about that to the queue's journal, which is its event
+ *    log.
+ * 2. A worker begins a "round", one transaction that handles the queue's new journal entries and
+ *    due timers (coordinator/round.h).
+ * 3. The round calls jobq__flows_run, which counts A as done and pushes B.
+ *
+ * See doc/internals/flows.md.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
 #define JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
 
 #include "orchestration/coordinator/txn/outbox.h"
 
-/* Returns how many of the entries one round can handle, which is at least one if there are any.
- * That depends on their contents, because an entry can contain many events. Sets *is_full_out to
- * true if they exceed the limit, and otherwise leaves it unchanged. */
+/* Keeps a round's transaction small. One entry can contain many events, so a round has a maximum
+ * number of events and of bytes.
+ *
+ * Returns how many of the `count` entries fit, from the first on. The first is taken whatever its
+ * size. If the entries exceed a maximum, *is_full_out is set to true, so that the caller knows that
+ * more work may remain. It is never set to false. */
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
                                  bool *is_full_out);
-/* Handles the entries and timers that concern flows. Events for other queues go into `outbox`, and
- * a log line about a problem goes into `warning`, which has `size` bytes. Returns the number of
- * jobs that were woken because their child jobs have ended.
+
+/* Handles the round's entries and timers that concern flows: counts the jobs that have ended, and
+ * pushes the jobs and callbacks that waited for them.
  *
- * Call it before firing schedules: a commit has room for a limited number of pushes, and the events
- * may need half of it. */
+ * - A transaction can change only one queue. Work for another one, such as pushing B there, goes
+ *   into `outbox`, which is delivered after the commit.
+ * - If there is a problem to log, its text goes into `warning`, a buffer of `size` bytes.
+ *
+ * A job can start a flow of child jobs and sleep until they have ended. The result is the number of
+ * such parent jobs that this call has woken.
+ *
+ * Call it before firing the round's schedules. A transaction can push only a limited number of
+ * jobs, and the flows may need half of that number. */
 size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);
 
 #endif

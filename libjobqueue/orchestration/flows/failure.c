@@ -58,7 +58,8 @@ static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_re
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
     /* The key identifies the job within its flow. */
-    const jobq_slice key = event->key.p ? event->key : jobq__member_default_key(txn, event->index);
+    const jobq_slice key =
+        event->key.p ? event->key : jobq__member_default_label(txn, event->index);
     jobq__flow_failure failure = {
         .job_id = event->job_id, .key = key, .error = jobq__slice_text("the job was deleted")};
     const jobq_slice job_queue = event->data;

@@ -1,22 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records why a flow (a chain, batch or graph) has failed. The flow keeps a copy of the error,
- * because the dead job may be deleted.
+ * Records why a flow (a chain, batch or graph of jobs) has failed, and passes that to its `catch`
+ * callback. The flow keeps a copy of the first error, because the dead job may be deleted.
+ *
+ * `txn` is a transaction on the flow's stored data. Returned strings are valid until it is freed.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FAILURE_H
 #define JOBQ_ORCHESTRATION_FLOWS_FAILURE_H
 
 #include "orchestration/flows/format.h"
 
-/* Returns the start of a job's last error as "Class: message". For a dead job without an error it
- * returns the reason, and for other jobs an absent slice. */
+/* Returns a job's last error for display, such as "RuntimeException: card declined". A long one is
+ * cut off. Without an error, the result is the reason why the job is dead, such as "cancelled", or
+ * a NULL slice if the job is not dead. */
 jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job);
-/* Returns the id, name and error of the job that has died (a DEAD event) or was deleted (CLEARED).
- * It reads a dead job from the store, and also saves that job's tags and arguments with the
- * flow. */
+
+/* Called at a flow's first failure, when `event` reports that one of its jobs has died or was
+ * deleted. Returns the description that the flow keeps: the job's id and an error, and for a dead
+ * job also its name.
+ *
+ * The error may contain personal data. This therefore also stores a dead job's tags and arguments
+ * with the flow, so that a request to erase one customer's data can find the copy. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event);
-/* Returns `push`, the flow's `catch` callback, encoded with the failure in its context. Context
- * keys that it already has keep their values. */
+
+/* Prepares the job that runs the flow's `catch` callback. `push` describes that job. Returns it
+ * encoded, with failed_job_id, failed_key, failed_name and failed_error added to its context
+ * (key-value pairs that the handler can read). Keys that it already has keep their values. */
 jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push);
 
 #endif

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes what is stored about flows (chains, batches and graphs of jobs, their
- * "members"). The records are in the key-value map of one queue, the flow's "home":
+ * Encodes and decodes what is stored about flows. A flow is a chain, batch or graph of jobs, its
+ * "members". Each member has an index, and a label that the application may choose ("resize").
  *
- * - the summary, with the flow's state and counters;
- * - a node for each member of a chain or graph, with its job and the members that wait for it;
- * - each member's result, and its number of "unmet" (unfinished) dependencies;
- * - the outline, which lists the members for display;
- * - an alias, which maps an id that the application has chosen to the generated one.
+ * Every queue has a key-value map in the store, which is accessed through a transaction (`txn`). A
+ * flow's records are in the map of one queue, its "home". The first two sections below build ids
+ * and keys. The others each handle one kind of value: results and dependencies, the summary,
+ * aliases, nodes, the outline, and events. The parameter `flow` is always a flow's id.
  *
- * This file also encodes ids, and the events that change a flow. format.h documents the functions.
+ * Writing: jobq__txn_encoder empties and returns the transaction's one scratch buffer, and
+ * jobq__txn_encoded returns a copy of what was added to it. jobq__txn_sealed does the same after
+ * appending a format version and a checksum.
  *
- * Keys and values are built in the transaction's one scratch buffer. jobq__txn_encoder empties and
- * returns the buffer, and jobq__txn_encoded returns a copy of its content. jobq__txn_sealed first
- * appends a format version and a checksum, which jobq__record_open verifies when reading.
+ * Reading: jobq__record_open verifies those two and returns a decoder. The decoder remembers any
+ * failure, so one check at the end (jobq__record_close) is enough.
  */
 #include "orchestration/flows/format.h"
 
@@ -34,10 +34,14 @@
 
 /* ---- ids ------------------------------------------------------------------------------------- */
 
-/* A flow id is a prefix and a UUID. That UUID begins with its creation time, and ends with a "tag"
- * (a hash of the home queue's name) and a 32-bit number. A member's job id is the same UUID, but
- * with the tag of the member's queue, and with 1 + the member's index added to the number. The 1
- * keeps the first member's id from ending like that of the flow. */
+/* Ids are derived from each other, so that no lookup table is needed. A flow's id is a prefix and a
+ * UUID, and a member's job id is a variation of that UUID:
+ *
+ *     flow:     prefix | time and random digits | tag of the home queue     | number
+ *     member:            the same digits        | tag of the member's queue | number + 1 + index
+ *
+ * A tag is a hash of a queue's name, and the number has 32 bits. The 1 keeps the first member's id
+ * from ending like that of the flow. */
 enum {
     PREFIX_LENGTH = sizeof(JOBQ__FLOW_ID_PREFIX) - 1,
     NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH
@@ -75,6 +79,7 @@ int64_t jobq__flow_id_time_ms(jobq_slice flow)
     return ms;
 }
 
+/* Whether `queue` may be the flow's home. Two queues can have the same tag. */
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
 {
     return jobq__id_has_queue_tag(jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH), queue);
@@ -89,6 +94,7 @@ void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
              number_of(uuid_of(flow)) + 1 + (uint32_t)index);
 }
 
+/* Recovers a member's index from its job id. Returns -1 if the ids do not belong together. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
 {
     if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
@@ -99,7 +105,7 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
 
 /* Returns the label of a member that the application has not named: "7" for the original member 7,
  * or "#0" for the first added member. */
-jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
+jobq_slice jobq__member_default_label(jobq__txn *txn, int64_t index)
 {
     if (index < JOBQ__FIRST_ADDED_INDEX)
         jobq__buf_addf(jobq__txn_encoder(txn), "%" PRId64, index);
@@ -109,6 +115,8 @@ jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
 }
 
 /* ---- keys ------------------------------------------------------------------------------------ */
+
+/* Every key starts with one byte, JOBQ__KEY_*, that says what kind of record it has. */
 
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
 {
@@ -131,7 +139,8 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
     return strspn(out + PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
 }
 
-/* The next two keys let `jobqueue doctor` find problems without reading every summary. */
+/* The next two keys mark a flow that has a damaged record, and one that has not finished. They let
+ * `jobqueue doctor` find problems without reading every flow. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
@@ -142,21 +151,22 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_key(txn, JOBQ__KEY_UNFINISHED_FLOW, flow);
 }
 
+/* The remaining keys, the "data keys", all start with this prefix, so that they form one range. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,
                          jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH));
 }
 
-/* A data key consists of JOBQ__KEY_FLOW_DATA, the flow's UUID and one of these bytes. If the record
- * is about one member, that member's index, id or label follows. */
+/* In a data key, one of these bytes follows the prefix. If the record is about one member, that
+ * member's index, id or label comes last. */
 enum {
     DATA_NODE = 'n',
     DATA_UNMET_DEPENDENCIES = 'u',
     DATA_DEAD_JOB = 'd',      /* exists while a member is dead */
-    DATA_CHILD_FAILURE = 'e', /* a member's error, for the parent: the job that awaits the flow */
-    DATA_PARENT = 'p',        /* the parent's name, tags and arguments, in the format of a result */
-    DATA_FIRST_FAILURE = 'f', /* the same for the first member that failed */
+    DATA_CHILD_FAILURE = 'e', /* a member's error, if a parent job waits for the flow */
+    DATA_PARENT = 'p',        /* that parent's name, tags and arguments */
+    DATA_FIRST_FAILURE = 'f', /* the name, tags and arguments of the first failed member */
     DATA_RESULT = 'r',
     DATA_OUTLINE = 'o'
 };
@@ -183,6 +193,7 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
     return jobq__txn_encoded(txn);
 }
 
+/* With a NULL `job_id`, returns the prefix for listing all of the flow's dead jobs. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
 {
     jobq__buf *key = begin_data_key(txn, flow, DATA_DEAD_JOB);
@@ -210,10 +221,11 @@ jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_encoded(txn);
 }
 
-/* Results are stored by label. `key` is the application's label for the member, if it has one. */
-jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
+/* Results are stored by label. If `custom_label` is NULL, the default label of `index` is used. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
+                                   int64_t index)
 {
-    const jobq_slice label = key.p ? key : jobq__member_default_key(txn, index);
+    const jobq_slice label = custom_label.p ? custom_label : jobq__member_default_label(txn, index);
 
     jobq__buf_add(begin_data_key(txn, flow, DATA_RESULT), label.p, label.n);
     return jobq__txn_encoded(txn);
@@ -221,6 +233,8 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
 
 /* ---- results and dependencies ---------------------------------------------------------------- */
 
+/* Returns a member's encoded result, or a NULL slice if it has none. `key` comes from
+ * jobq__member_result_key. */
 jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
@@ -237,8 +251,8 @@ void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result)
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-/* Most members have one dependency, so a missing record stands for 1. Returns 0, which is never
- * stored, if the record is unreadable. */
+/* Returns how many other members this one still waits for. That is usually 1, as in a chain, so a
+ * missing record stands for 1. Returns 0, which is never stored, if the record is unreadable. */
 int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -262,7 +276,9 @@ void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int6
 
 /* ---- the summary ----------------------------------------------------------------------------- */
 
-/* The fields from `kind` to the end are all of type int64_t, and are stored in that order. */
+/* The summary is a flow's main record, with its state and counters. Its strings are stored first.
+ * The fields from `kind` to the end are all of type int64_t, so a loop stores them like an
+ * array. */
 enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
 
 /* The bound on decoded numbers, which keeps their sums from overflowing. Negative numbers are
@@ -322,6 +338,7 @@ bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)).p != NULL;
 }
 
+/* Sets and returns the error for a summary that cannot be decoded. */
 int jobq__flow_unreadable(jobq_slice flow)
 {
     return jobq__error_set_subject(JOBQ_EPAYLOAD, flow.p, flow.n,
@@ -365,6 +382,7 @@ void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_sli
     summary->queues = jobq__txn_encoded(txn);
 }
 
+/* Removes the first name from such a list. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
 {
     const char *end = list->n > 0 ? memchr(list->p, '\n', list->n) : NULL;
@@ -377,6 +395,8 @@ bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
 }
 
 /* ---- aliases --------------------------------------------------------------------------------- */
+
+/* An alias is an id that the application has chosen for a flow. It maps to the generated id. */
 
 jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out)
 {
@@ -394,6 +414,7 @@ void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow)
     jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias), jobq__txn_sealed(txn));
 }
 
+/* Deletes the flow's alias, unless a later flow has taken it over. */
 void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     jobq_slice owner;
@@ -405,6 +426,9 @@ void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
+
+/* A node keeps a member's job (`push`) until it can be enqueued, and lists the members that wait
+ * for it (`dependents`). In the chain A, B, C, the node of B has B's job and the dependent C. */
 
 jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
@@ -434,6 +458,7 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
+/* `bytes` is the size of the dependent's own node, so that a reader can limit how much it loads. */
 void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent)
 {
     jobq__encode_int(out, dependent.index);
@@ -451,6 +476,8 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     return dependent;
 }
 
+/* ---- finding jobs in the records ------------------------------------------------------------- */
+
 static int64_t flow_time_of_data_key(const char *key)
 {
     char flow[JOBQ_FLOW_ID_SIZE] = JOBQ__FLOW_ID_PREFIX;
@@ -459,9 +486,10 @@ static int64_t flow_time_of_data_key(const char *key)
     return jobq__flow_id_time_ms(jobq__slice(flow, sizeof(flow) - 1));
 }
 
-/* Extracts the job that a data record is about, so that deleting one person's data can match it
- * against a filter. A node has the whole job. A result has a description in the same encoding, with
- * only the name, tags and arguments. Returns 1, 0 if the record has no job, or JOBQ_ENOMEM. */
+/* A request such as "erase all jobs tagged customer:7" must also find the copies in flows. This
+ * extracts the job that a data record is about, so that it can be matched against that filter. A
+ * node has the whole job. The other three kinds have a description in the same encoding, with only
+ * the name, tags and arguments. Returns 1, 0 if the record has no job, or JOBQ_ENOMEM. */
 int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 {
     enum { KIND_OFFSET = 1 + JOBQ__TAGGED_ID_LENGTH };
@@ -491,7 +519,9 @@ int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 
 /* ---- the outline ----------------------------------------------------------------------------- */
 
-/* One record, a page, holds the entries of JOBQ__OUTLINE_PAGE consecutive members. */
+/* Nodes disappear as a flow runs. The outline keeps what is needed to display the members: an entry
+ * with each one's label (`key`), job name, queue and dependencies. One record, a page, holds the
+ * entries of JOBQ__OUTLINE_PAGE consecutive members. */
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__encode_int(begin_data_key(txn, flow, DATA_OUTLINE), index / JOBQ__OUTLINE_PAGE);
@@ -524,6 +554,9 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
+
+/* A flow changes through events, such as "member 3 is done". `to` is the queue that must handle the
+ * event. The meaning of the other fields depends on the type (see format.h). */
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
 {

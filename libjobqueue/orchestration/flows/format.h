@@ -55,7 +55,7 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 /* A "member key" is the application's label for a member, such as "resize". It is not a key of the
  * map. Returns the default label: "7" for the creator's member 7, or "#0" for the first added
  * member. */
-jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
+jobq_slice jobq__member_default_label(jobq__txn *txn, int64_t index);
 
 /* ---- keys of the key-value map --------------------------------------------------------------- */
 
@@ -87,10 +87,11 @@ jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t ind
  * are kept, so that an erasure can find the flow. The values are encoded jobq__stored_result. */
 jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow);
-/* The key of a member's result. `key` is the member's label, or absent for the default label of
- * `index`. The value is an encoded jobq__stored_result. For a member without a result, it is
+/* The key of a member's result. If `custom_label` is absent, the default label of `index` is used.
+ * The value is an encoded jobq__stored_result. For a member without a result, it is
  * JOBQ__RESULT_OF_SKIPPED or one of the strings below. */
-jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
+                                   int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
 #define JOBQ__RESULT_OF_ERASED "erased"      /* stored before an erasure deletes the job */
 #define JOBQ__RESULT_UNKNOWN "unknown"       /* the job is done, but its worker stored no result */

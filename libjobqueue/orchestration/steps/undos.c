@@ -113,7 +113,7 @@ static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
     const bool has_started = undo.record.started_at_ms > 0;
     const bool has_succeeded = undo.record.state == JOBQ_STEP_DONE;
 
-    undos->has_unfinished |= has_started && !has_succeeded;
+    undos->has_unfinished_undo |= has_started && !has_succeeded;
     /* `has_begun` and `done` are the progress of undoing the whole job. If the handler catches a
      * step's failure, only that step is undone and the job continues, so such an undo is left
      * out. */
@@ -144,7 +144,7 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
 
         /* When an undone job is retried, each finished undo is replaced with a GENERATION key.
          * Either key therefore shows that the job has used undos. */
-        undos.has_records |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
+        undos.has_used_undos |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
         if (key_type == JOBQ__KEY_UNDO) {
             add_undo_to_summary(&undos, items[i]);
         } else if (jobq__slice_equal(items[i].key, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY))) {
@@ -173,7 +173,7 @@ int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *bat
  * crashed in between, the job still has to end as dead. If the job did end and an operator retried
  * it, it starts afresh. `retry_fence` tells these apart: it is the last run before a manual retry,
  * here 5, or 0 if there was no retry. */
-bool jobq__undos_are_in_progress(const jobq__undos *undos, int64_t retry_fence)
+bool jobq__undo_request_applies(const jobq__undos *undos, int64_t retry_fence)
 {
     return undos->is_requested && (undos->pending > 0 || undos->last_fence > retry_fence);
 }

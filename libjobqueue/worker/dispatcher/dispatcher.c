@@ -233,7 +233,7 @@ static void publish_state(jobq__scheduler *scheduler)
     if ((ready_changed && ready) || newly_registered)
         jobq__wake_master(&scheduler->worker->shared); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned_jobs,
-                          (uint32_t)scheduler->jobs->assigned, memory_order_relaxed);
+                          (uint32_t)scheduler->jobs->assigned_count, memory_order_relaxed);
 }
 
 /* Returns how many rescued jobs (jobs requeued because their worker died) the next fetch may

@@ -543,7 +543,7 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
     if (jobq__slot_has_delivery(child->slot, delivery->number))
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
-    scheduler->jobs->assigned++;
+    scheduler->jobs->assigned_count++;
 }
 
 /* Rebuilds an inflight from the delivery that the previous dispatcher left in shared memory. The
@@ -556,7 +556,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
         return;
     jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
     /* Hook jobs are the internal jobs that run `failed` callbacks. */
-    scheduler->jobs->hooks += inflight->delivery->is_hook_job;
+    scheduler->jobs->hook_count += inflight->delivery->is_hook_job;
     scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
     inflight->delay_ms = inflight->ran_us = -1; /* no delay requested, and not known to have run */
     inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */

@@ -37,11 +37,11 @@ struct jobq__inline {
     /* The running job */
     jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
     int64_t started_us;
-    int64_t deadline_ms;       /* when it times out; 0 = never */
-    int64_t drain_deadline_ms; /* when a shutdown interrupts it; 0 = never */
-    /* The value of deadline_ms when the lease was last extended. Each durable step that a handler
-     * completes restarts its timeout, and the job may then need a longer lease. */
-    int64_t leased_deadline_ms;
+    int64_t timeout_deadline_ms; /* when it times out; 0 = never */
+    int64_t drain_deadline_ms;   /* when a shutdown interrupts it; 0 = never */
+    /* The value of timeout_deadline_ms when the lease was last extended. Each durable step that a
+     * handler completes restarts its timeout, and the job may then need a longer lease. */
+    int64_t deadline_at_renewal_ms;
     jobq__heartbeat *heartbeat; /* the thread that renews the lease, or NULL */
 
     /* Stopping */

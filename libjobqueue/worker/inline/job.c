@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The current job of an inline worker (one that runs handlers in the calling process). This file
- * starts the job, implements the operations on it, interrupts its handler on a timeout or shutdown,
- * and settles it (passes its outcome to the scheduler).
+ * The current job of an inline worker, which runs handlers in the calling process.
  *
- * A handler is interrupted in two stages. A timer sends a signal, repeatedly. The language binding
- * reacts by calling receive_interrupt, which says whether a timeout or a stop is due. A stop is due
- * when a shutdown has waited for the `drain` period, or at once if the shutdown or the job's
- * cancellation is "hard".
+ * 1. The worker's loop (inline.c) calls jobq__inline_start_job, at the end of this file.
+ * 2. The handler runs. Its calls on the job, such as reporting progress, arrive at the functions in
+ *    `job_ops`. The loop cannot run meanwhile, so these also look for signals and cancellations.
+ * 3. settle_job passes the outcome to the scheduler, the code that fetches jobs and stores their
+ *    outcomes.
  *
- * The handler sees a jobq_job, whose operations are `job_ops` below. The scheduler, which fetches
- * jobs and stores their outcomes, has its own record of that job: state->current. The scheduler's
+ * The job has two records: the handler's (`job`), and the scheduler's (state->current, also called
+ * `inflight`). The latter's `delivery` has the job's id, options and counters. The scheduler's
  * control block holds the worker's flags, such as "stop" and "paused".
  *
  * Deadlines are on the monotonic clock, and 0 means no deadline.
@@ -36,6 +35,10 @@ enum { INTERRUPT_REPEAT_MS = 500 };
 
 /* ---- signals and the timer ------------------------------------------------------------------- */
 
+/* A handler is interrupted at its timeout, or when a shutdown has waited long enough for it. A
+ * timer then sends a signal, repeatedly. The PHP or Python binding reacts by calling
+ * receive_interrupt, which tells it why the handler must end. */
+
 /* Schedules the interrupt signal for the monotonic time at_ms; 0 cancels it. */
 static void set_timer(struct jobq__inline *state, int64_t at_ms)
 {
@@ -45,10 +48,10 @@ static void set_timer(struct jobq__inline *state, int64_t at_ms)
         jobq__os_timer_set(&state->timer, at_ms == 0 ? -1 : delay_ms, INTERRUPT_REPEAT_MS);
 }
 
-/* Returns the time of the next interrupt, or 0. */
+/* Returns the earlier of the deadlines whose interrupt the handler has not received yet, or 0. */
 static int64_t next_interrupt_ms(const struct jobq__inline *state)
 {
-    const int64_t timeout_at_ms = state->timeout_received ? 0 : state->deadline_ms;
+    const int64_t timeout_at_ms = state->timeout_received ? 0 : state->timeout_deadline_ms;
     const int64_t stop_at_ms = state->stop_received ? 0 : state->drain_deadline_ms;
 
     if (!state->current)
@@ -70,6 +73,7 @@ static void begin_drain(struct jobq__inline *state)
     }
 }
 
+/* The first stop signal lets the job finish. A later SIGTERM or SIGINT interrupts it. */
 static void request_stop(struct jobq__inline *state, int signal_number)
 {
     jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number,
@@ -93,6 +97,8 @@ static void log_status(const struct jobq__inline *state)
         jobq__logger_info(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
 }
 
+/* Acts on the signals that have arrived since the last call. SIGUSR2 pauses the worker, and SIGCONT
+ * resumes it. */
 void jobq__inline_handle_signals(struct jobq__inline *state)
 {
     int signal_number;
@@ -127,10 +133,10 @@ void jobq__inline_stop(jobq_worker *worker)
         set_timer(state, JOBQ__DUE_NOW);
 }
 
-/* ---- the current job ------------------------------------------------------------------------- */
+/* ---- leases, and ending a job ---------------------------------------------------------------- */
 
-/* Returns the lease duration for a job. Nothing renews the lease while a job with a timeout runs,
- * so it covers that timeout, its grace period and a margin of one normal lease. */
+/* Returns how long to reserve a job (its lease). Nothing renews the lease while a job with a
+ * timeout runs, so it covers that timeout, its grace period and a margin of one normal lease. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
 {
     return policy->timeout_ms > 0
@@ -138,10 +144,12 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
                : scheduler->settings->lease_ms;
 }
 
-/* Stops the worker after an interrupted job. The job may have left a transaction open that locks
- * the store, so that its outcome cannot be written while this process lives. A stopping worker
- * normally retries that write indefinitely. Setting stop_requested lets it give up after one lease
- * period instead. */
+/* Stops the worker because the application's state can no longer be trusted.
+ *
+ * An interrupted job may have left a transaction open that locks the store. Its outcome then cannot
+ * be written while this process lives. A worker that stops by itself would retry that write
+ * forever. stop_requested treats the stop like an operator's, which gives up after one lease
+ * period. */
 static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
@@ -151,6 +159,7 @@ static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
     jobq__control_block_set_interrupted(control_block);
 }
 
+/* Stops the worker because a database connection of the application is no longer usable. */
 void jobq__inline_abandon_connection(jobq_worker *worker)
 {
     worker->interrupted = true;
@@ -163,7 +172,7 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 {
     jobq_worker *worker = state->scheduler->worker;
 
-    if (jobq__worker_is_forked(worker))
+    if (jobq__worker_is_forked(worker)) /* the handler has forked, and this is the copy */
         return;
     worker->interrupted = worker->abandoned_connection || jobq__worker_needs_restart(&worker->job);
     if (worker->interrupted)
@@ -174,9 +183,10 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_CLEANUP);
 }
 
-/* An application can supply handlers on demand, so the worker may not know a job's timeout or
- * tries yet. The first job of such a name is passed to the binding only to look up ("resolve") the
- * handler. This returns that job to the scheduler, to be run with the handler's options. */
+/* An application can supply handlers on demand, so the worker may not know a job's timeout or tries
+ * yet. The first job with such a name is therefore started twice. The first time, the binding only
+ * looks up ("resolves") the handler. This function then returns the job to the scheduler, which
+ * starts it again with the handler's options (resolved_conf). */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -203,7 +213,8 @@ static void schedule_rest(jobq__scheduler *scheduler, const jobq__inflight *infl
         rest_ms > 0 && inflight->ran ? scheduler->now_ms + rest_ms : 0;
 }
 
-/* Ends the running job and queues its outcome, which the scheduler's next store call writes. */
+/* Ends the running job and queues its outcome, which the scheduler's next store call writes.
+ * `delay_ms` is the retry delay that the handler has asked for, or -1. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -278,6 +289,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     state->current->delivery->cause = job->cause;
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
+    /* A result is only worth storing if the done job is kept. If memory runs out for a revision,
+     * the attempt is repeated instead. */
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         attach_result(state, job);
     else if (jobq__job_revision(job, outcome).p && !attach_revision(state->current, job))
@@ -308,14 +321,15 @@ static int extend_job(jobq_job *job)
     if (is_lease_lost(job))
         return jobq__job_lease_lost_error(job);
     if (rc == 0) {
-        state->leased_deadline_ms = state->deadline_ms;
+        state->deadline_at_renewal_ms = state->timeout_deadline_ms;
         jobq__control_poll_cancellations(state->scheduler);
     }
     return rc;
 }
 
-/* Updates the current job's `cancel` from the store, because the loop does not run while the
- * handler does. An ordinary cancellation may still become a hard one. */
+/* Updates the current job's `cancel` from the store. An ordinary cancellation only sets a flag for
+ * the handler. Polling continues after it, because it may become a "hard" one, which interrupts the
+ * handler. */
 static void poll_cancellation(const struct jobq__inline *state)
 {
     if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
@@ -366,15 +380,18 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
-/* Ends that operation. With `for_done`, the operation gave the handler SQL that completes the job
- * in the application's own transaction, so the scheduler may later find the job already done. */
-static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+/* Ends that operation. A done statement is SQL with which the handler completes the job in the
+ * application's own transaction. If the operation has produced one, the scheduler must expect to
+ * find the job already done. */
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done_statement)
 {
     struct jobq__inline *state = state_of(job);
 
-    if (for_done && access->result == 0)
+    if (for_done_statement && access->result == 0)
         state->current->has_done_statement = true;
 }
+
+/* ---- the operations for shutdowns and timeouts ----------------------------------------------- */
 
 static bool is_job_stopping(const jobq_job *job)
 {
@@ -386,6 +403,7 @@ static bool is_job_stopping(const jobq_job *job)
     return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
+/* Whether a cancellation or shutdown must interrupt the handler now. A hard one does so at once. */
 static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
 {
     return state->current->cancel == JOBQ_CANCEL_HARD ||
@@ -416,7 +434,8 @@ static int receive_interrupt(jobq_job *job)
         if (state->current->cancel != JOBQ_CANCEL_HARD)
             record_interruption_by_shutdown(state);
         kind = JOBQ_INTERRUPT_STOP;
-    } else if (!state->timeout_received && state->deadline_ms > 0 && now_ms >= state->deadline_ms) {
+    } else if (!state->timeout_received && state->timeout_deadline_ms > 0 &&
+               now_ms >= state->timeout_deadline_ms) {
         state->timeout_received = true;
         kind = JOBQ_INTERRUPT_TIMEOUT;
     }
@@ -439,17 +458,23 @@ static int get_interruption(const jobq_job *job)
     /* Past the deadline, the job counts as timed out even if it never received the interrupt
      * through receive_interrupt, because the timer's signal may still have aborted a system call
      * in the handler. */
-    return state->has_timer && state->deadline_ms > 0 && jobq__clock_mono_ms() >= state->deadline_ms
+    return state->has_timer && state->timeout_deadline_ms > 0 &&
+                   jobq__clock_mono_ms() >= state->timeout_deadline_ms
                ? JOBQ_INTERRUPT_TIMEOUT
                : JOBQ_INTERRUPT_NONE;
 }
+
+/* ---- restarting the timeout after a step ----------------------------------------------------- */
+
+/* A handler can divide its work into steps, whose results are stored. Each stored step gives the
+ * job its full timeout and all of its tries again, so the timer and the lease must follow. */
 
 /* A job without a timeout can outlast any lease, so a thread renews its lease while it runs. */
 static void start_heartbeat_if_needed(struct jobq__inline *state, const jobq__delivery *delivery)
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
-    if (state->deadline_ms > 0 || state->heartbeat)
+    if (state->timeout_deadline_ms > 0 || state->heartbeat)
         return;
     if (jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
                               scheduler->settings->lease_ms, &state->heartbeat) < 0)
@@ -468,16 +493,16 @@ static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
     delivery->policy.has_attachments |= job->steps != NULL; /* steps are stored as attachments */
 }
 
-/* The lease ends at least one lease period after `leased_deadline_ms`, the job's deadline at the
- * last renewal. To save store calls, the deadline may use up a third of that margin. */
+/* Whether the timeout has moved so far that the lease must be renewed. The last renewal covered the
+ * deadline of that time, plus a margin of lease_ms. Renewing after every short step would waste
+ * store calls, so the deadline may use up a third of the margin: 10 s with a lease of 30 s. */
 static bool needs_longer_lease(const struct jobq__inline *state)
 {
-    return state->deadline_ms - state->leased_deadline_ms >
+    return state->timeout_deadline_ms - state->deadline_at_renewal_ms >
            state->scheduler->settings->lease_ms / 3;
 }
 
-/* A handler can divide its work into steps, whose results are stored. Each stored step gives the
- * job its full timeout and all of its tries again. This applies those new limits. */
+/* Applies the job's new timeout and tries. */
 static void reset_timeout(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -485,7 +510,7 @@ static void reset_timeout(jobq_job *job)
     const int64_t timeout_ms = job->policy.timeout_ms;
 
     copy_step_state(delivery, job);
-    state->deadline_ms = timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0;
+    state->timeout_deadline_ms = timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0;
     start_heartbeat_if_needed(state, delivery);
     set_timer(state, next_interrupt_ms(state));
     if (!state->heartbeat && needs_longer_lease(state))
@@ -538,10 +563,11 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__usage_begin(&state->meter, state->started_us);
 
     state->timeout_received = state->stop_received = false;
-    state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
-                             ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
-                             : 0;
-    state->leased_deadline_ms = state->deadline_ms;
+    state->timeout_deadline_ms =
+        inflight->delivery->policy.timeout_ms > 0
+            ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
+            : 0;
+    state->deadline_at_renewal_ms = state->timeout_deadline_ms;
     start_heartbeat_if_needed(state, inflight->delivery);
     set_timer(state, next_interrupt_ms(state));
 

@@ -111,7 +111,7 @@ static bool may_be_stored(const jobq__inflight *inflight)
 void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const int64_t poll_at_ms = scheduler->hooks->polled_ms + BUSY_POLL_MS;
-    const bool is_busy = scheduler->jobs->prefetched.count + scheduler->jobs->assigned > 0;
+    const bool is_busy = scheduler->jobs->prefetched.count + scheduler->jobs->assigned_count > 0;
 
     if (!may_be_stored(inflight) || !jobq__hooks_is_needed(scheduler, inflight))
         return;
@@ -255,7 +255,7 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
  * whether one of those jobs will get a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; scheduler->jobs->ran > 0 && i < scheduler->child_count; i++)
+    for (size_t i = 0; scheduler->jobs->ran_count > 0 && i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first; inflight;
              inflight = inflight->next)
             if (inflight->awaits_exit && will_need_hook(scheduler, inflight))
@@ -303,7 +303,8 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
         input->hooks.should_fetch = true;
     input->hooks.poll_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
                                                               : scheduler->hooks->retry_due_ms;
-    if (!input->hooks.should_fetch && scheduler->jobs->hooks == 0 && input->hooks.poll_at_ms == 0)
+    if (!input->hooks.should_fetch && scheduler->jobs->hook_count == 0 &&
+        input->hooks.poll_at_ms == 0)
         input->hooks.pending = false;
 }
 

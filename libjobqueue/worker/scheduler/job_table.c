@@ -133,7 +133,7 @@ void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     if (inflight->delivery->is_hook_job) {
-        scheduler->jobs->hooks++;            /* counted until it is FREE */
+        scheduler->jobs->hook_count++;       /* counted until it is FREE */
         scheduler->input.hooks.unfinished++; /* counted until it has ENDED */
         insert_hook(&scheduler->jobs->prefetched, inflight);
     } else {
@@ -148,7 +148,7 @@ void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     jobq__inflight_list_remove(&scheduler->jobs->prefetched, inflight);
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    scheduler->jobs->assigned++;
+    scheduler->jobs->assigned_count++;
     if (!child)
         return;
     *lookup_entry(child, inflight) = inflight;
@@ -159,7 +159,7 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
 {
     jobq__child_state *child = child_of(scheduler, inflight);
 
-    scheduler->jobs->assigned--;
+    scheduler->jobs->assigned_count--;
     if (!child)
         return;
     jobq__inflight_list_remove(&child->assigned, inflight);
@@ -311,7 +311,7 @@ static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight 
 void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->postponed)
-        scheduler->jobs->postponed++;
+        scheduler->jobs->postponed_count++;
     inflight->postponed = true;
     if (inflight->counted_in_child)
         move_result_out_of_child(scheduler, inflight);
@@ -336,12 +336,12 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     leave_phase(scheduler, inflight);
     /* The table counts the jobs that have each of these two flags. */
-    scheduler->jobs->postponed -= inflight->postponed;
-    scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
+    scheduler->jobs->postponed_count -= inflight->postponed;
+    scheduler->jobs->hook_count -= inflight->delivery->is_hook_job;
     if (inflight->is_in_running_list)
         scheduler->jobs->running_list_changed = true; /* the store still lists it as running */
     if (inflight->ran) {                              /* see jobq__jobs_count_run */
-        scheduler->jobs->ran--;
+        scheduler->jobs->ran_count--;
         atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
     }
 
@@ -361,7 +361,7 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->delivery->is_hook_job)
         return;
     inflight->ran = true;
-    scheduler->jobs->ran++;
+    scheduler->jobs->ran_count++;
 }
 
 /* Applies the retry policy, once, and saves its decision (done, retry, dead, ...) in

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of in-flight jobs (reserved, but not yet settled, that is acknowledged), and the
- * transitions between the phases that inflight.h describes.
+ * The table of a worker's in-flight jobs: those that it has reserved, and whose outcome it has not
+ * stored yet. It belongs to the scheduler, the part of the worker that fetches jobs and hands them
+ * to the child processes that run them. Each entry (a jobq__inflight) passes through these phases:
  *
- * The running list names the jobs that the worker has reported to the store as running.
+ *     FREE         the entry is unused
+ *     PREFETCHED   the job is reserved, and waits in this table
+ *     ASSIGNED     it was sent to a child, or runs in this process if there are no children
+ *     ENDED        its outcome is known; once that is stored, the entry is FREE again
  */
 #ifndef JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
 #define JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
@@ -14,61 +18,83 @@
 typedef struct jobq__job_table {
     jobq__inflight *entries;
     size_t capacity;
-    jobq__inflight_list unused, prefetched, ended; /* each child lists its assigned jobs */
-    size_t assigned;                               /* jobs in phase ASSIGNED */
-    size_t postponed;                              /* ended jobs whose settlement met a lock */
-    int64_t ran;                                   /* jobs that ran and are not settled yet */
-    int64_t hooks;                                 /* jobs that run a `failed` callback */
-    size_t progress_dirty_count;                   /* running jobs with unwritten progress */
-    jobq__fetch_batch *free_batches;
+
+    /* The entries by phase. Those in phase ASSIGNED are in a list of their child. */
+    jobq__inflight_list unused, prefetched, ended;
+
+    size_t assigned_count;       /* jobs in phase ASSIGNED */
+    size_t postponed_count;      /* see jobq__jobs_postpone */
+    int64_t ran_count;           /* jobs whose handler has run; see jobq__jobs_count_run */
+    int64_t hook_count;          /* internal jobs that run a dead job's `failed` callback */
+    size_t progress_dirty_count; /* running jobs with unwritten progress */
+
+    jobq__fetch_batch *free_batches; /* kept for reuse by jobq__jobs_acquire_batch */
+
+    /* A heartbeat gives the store the "running list" of the jobs that have started. If the worker
+     * dies, those jobs count as crashed. */
     bool running_list_changed; /* since the last heartbeat */
-    /* The stored running list contains an unstarted job. Renew now, or the death of this worker
-     * would count as a crash of that job. */
+    /* A job on the stored list will not start after all. A heartbeat is needed now, so that the job
+     * cannot be blamed for a crash. */
     bool running_list_is_stale;
 } jobq__job_table;
 
-/* Creates n entries. Each borrows one of `deliveries`, the part of a job that is in shared
- * memory. */
+/* ---- the table ------------------------------------------------------------------------------- */
+
+/* Creates n entries. Each borrows one of `deliveries`. A delivery is the part of an entry that a
+ * pool keeps in shared memory, where it survives a crash of this process. Returns 0 or
+ * JOBQ_ENOMEM. */
 int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n);
 void jobq__jobs_free(jobq__scheduler *scheduler);
 size_t jobq__jobs_count(const jobq__scheduler *scheduler); /* in any phase but FREE */
-jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler,
-                                jobq_lease_token token); /* NULL if there is none */
+/* Returns the job that was reserved with this token, or NULL. */
+jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token token);
+
+/* ---- changing the phase ---------------------------------------------------------------------- */
 
 /* Returns a cleared entry, or NULL if all entries are in use. */
 jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler);
 /* Makes a new entry PREFETCHED, once its delivery has been filled in. */
 void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Moves a job from PREFETCHED to ASSIGNED. In a pool, its delivery must name the child. */
+/* Moves a job from PREFETCHED to ASSIGNED. In a pool, delivery->slot selects the child. */
 void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Moves an assigned job that will not start to the front of the prefetched jobs. */
 void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Likewise, but does nothing if the child has already started the job. */
+/* Takes an assigned job back from its child and unassigns it, unless the child has started it. */
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Moves a job to ENDED. A later store call writes its outcome. */
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome);
-/* Marks an ended job whose outcome cannot be stored yet, and frees what it occupies in its
+/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock. Its
+ * result is copied out of the child's shared memory, so that the lock does not hold up the
  * child. */
 void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Ends all prefetched jobs as unstarted, so that they go back to their queues. */
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler);
-/* Drops an unstarted job whose lease is lost, or notifies the handler of a running one. */
+/* Handles a job that is no longer reserved for this worker. An unstarted one is dropped. A running
+ * one is flagged, so that its handler can notice. */
 void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Frees the entry, in any phase. */
+/* Frees the entry, in any phase. This does not write to the store. */
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight);
+
+/* ---- the state of one job -------------------------------------------------------------------- */
 
 /* Records that the job has run, for the options max_jobs and `once`, which stop the worker. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Applies the retry policy to an ended job, once. */
+/* Decides from the retry policy whether an ended job is done, retried, dead and so on, and saves
+ * that in inflight->disposition. Further calls keep the first decision. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Removes a job that will not start after all from the running list. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Whether the application may complete the job in its own transaction. */
+/* Whether the handler has asked for a done statement: SQL that completes the job in the
+ * application's own transaction. Such a job can disappear from the store while it runs. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler,
                                    const jobq__inflight *inflight);
 
-/* Returns an empty batch for the records of one fetch, or NULL if memory runs out. */
+/* ---- the memory of fetched jobs -------------------------------------------------------------- */
+
+/* The jobs of one fetch share a block of memory, a batch, which is released with the last of them.
+ * Returns an empty batch, or NULL if memory runs out. */
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler);
+/* Empties the batch and keeps it for reuse. */
 void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
 /* Copies the job out of its fetch batch, so that a long job does not keep the batch in memory. */
 void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight);

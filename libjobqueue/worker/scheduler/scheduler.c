@@ -278,7 +278,7 @@ static void count_unsettled_jobs(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->jobs.postponed = (int64_t)scheduler->jobs->postponed; /* by a database lock */
+    input->jobs.postponed = (int64_t)scheduler->jobs->postponed_count; /* by a database lock */
     /* `unsaved_results` are the outcomes that would be lost if the worker gave up. Counting them
      * takes a loop, so it is done only while outcomes cannot be stored. */
     input->jobs.unsaved_results = input->outage.failures > 0 || input->jobs.postponed > 0
@@ -310,8 +310,9 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__hooks_update_input(scheduler);
     read_control_block(scheduler);
 
-    input->jobs.total_run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
-    input->jobs.assigned = (int64_t)scheduler->jobs->assigned;
+    input->jobs.total_run =
+        atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran_count;
+    input->jobs.assigned = (int64_t)scheduler->jobs->assigned_count;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
     input->outage.in_doubt = scheduler->reconcile->needed;

@@ -70,7 +70,7 @@ static void back_off(jobq__scheduler *scheduler)
 /* Sets when to send the postponed settlements again. `resent` says that they were just tried. */
 void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent)
 {
-    if (scheduler->jobs->postponed == 0) {
+    if (scheduler->jobs->postponed_count == 0) {
         scheduler->settlements->resend_delay_ms = 0;
         scheduler->input.deadlines.resend_at_ms = 0;
     } else if (resent) {

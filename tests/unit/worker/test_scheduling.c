@@ -256,7 +256,7 @@ static void start_final_attempts(fixture *f, int count)
     push(f, "one_try", count, 0, NULL);
     fetch_jobs(f, count);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
     settle(f);
     assign(f);
 }
@@ -267,7 +267,7 @@ static void test_lists_one_job_per_slot(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
+    assert_int_equal(f->scheduler->jobs->assigned_count, CHILDREN);
     assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
@@ -285,7 +285,7 @@ static void test_one_exchange_settles_and_starts(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
+    assert_int_equal(f->scheduler->jobs->assigned_count, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
     assert_rescue_counts(f, CHILDREN, /* others */ 16);
@@ -341,7 +341,7 @@ static void test_no_start_after_a_lost_reply(void **state)
     assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
@@ -356,7 +356,7 @@ static void test_no_start_after_a_rescue(void **state)
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
     settle(f);
     assert_int_equal(f->scheduler->jobs->prefetched.count, 0);
-    assert_int_equal(f->scheduler->jobs->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
 }
 
 /* Rule C5. */
@@ -386,7 +386,7 @@ static void test_lists_one_job_per_async_slot(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned, 8);
+    assert_int_equal(f->scheduler->jobs->assigned_count, 8);
     assert_rescue_counts(f, /* crashed */ 8, /* others */ 12);
 }
 
@@ -424,7 +424,7 @@ static void test_nothing_overtakes_a_final_attempt(void **state)
     push(f, "plain", 5, 0, NULL);
     fetch_jobs(f, 8);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned, 2);
+    assert_int_equal(f->scheduler->jobs->assigned_count, 2);
     finish_job(f, start_job(f, 0));
     assign(f);
     settle(f);

@@ -2,9 +2,9 @@
 --
 -- Stores the state of a queue's coordinator, for kv.c. The coordinator is the code that applies
 -- concurrency and rate limits, fires schedules and advances flows (chains, batches and graphs of
--- jobs). One run of it, a round, makes two calls:
--- 1. kv_read() takes the queue's claim. It returns the coordinator's data from the key-value table
---    `kv`, and new job events from the table `journal`.
+-- jobs). Any worker can run it. One run, a round, makes two calls:
+-- 1. kv_read() takes the queue's claim, a lock that expires. It returns the coordinator's data from
+--    the key-value table `kv`, and new job events from the table `journal`.
 -- 2. kv_commit() stores the new data, deletes the processed events, pushes jobs, admits (makes
 --    ready) the blocked jobs that the limits now allow, and releases the claim.
 --
@@ -12,22 +12,22 @@
 -- customer. They wait in the table `blocked`, and the journal gets an "arrival" event with their
 -- number. The next round reads the arrival, admits two jobs, and notes in `kv` that three remain.
 --
--- `state` is always the queue's row of the table `coordinator`. An advisory lock protects it during
--- one call. Between the two calls, other rounds are excluded by the claim: a token with an expiry
--- time in that row, or 0 for none.
---
--- The calls with "gap" in their name only serve speed. A gap is a part of an index in which all
--- rows are deleted, and which scans skip (gaps.sql). A write into a gap must shrink it, or the new
--- row would be skipped too.
---
--- Only these functions take the advisory lock or write the state, and they do not wait for locked
--- jobs. Other operations therefore cannot deadlock with an admission, and an application's open
--- transaction does not delay one.
+-- kv_read() and kv_commit() are in the last section, after their helpers.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
 -- ---- the claim ----------------------------------------------------------------------------------
+
+-- `state` is always the queue's row of the table `coordinator`. It has two locks:
+-- - An advisory lock protects it during one call.
+-- - The claim keeps other rounds out between the two calls, when no transaction is open. A round
+--   writes a random token to state.claim (0 = unclaimed). If its worker freezes, the claim expires,
+--   another round replaces the token, and the first round can no longer commit.
+--
+-- Only the functions in this file take the advisory lock or write the state, and they do not wait
+-- for locked jobs. Other operations therefore cannot deadlock with an admission, and an
+-- application's open transaction does not delay one.
 
 -- Takes the queue's advisory lock until the transaction ends, and returns the current state.
 CREATE OR REPLACE FUNCTION @.lock_coordinator(queue_name text, OUT state @.coordinator)
@@ -58,9 +58,8 @@ BEGIN
     INSERT INTO @.coordinator SELECT (state).* ON CONFLICT DO NOTHING;
 END $$;
 
--- Takes the claim for claim_ms, unless another one is still valid and by_force is false. With the
--- claim, it also runs a recount that is due (see admit()), and looks for gaps in the ranges of keys
--- that the caller will read.
+-- Takes the claim for claim_ms, unless another one is still valid and by_force is false.
+-- range_starts and range_ends are the ranges of keys that the caller will read.
 --
 -- Returns the queue's state afterwards, or NULL if it could not be locked. The claim was taken if
 -- state.claim equals new_claim.
@@ -75,11 +74,14 @@ BEGIN
     END IF;
     -- A claim need not be durable, because losing it only makes the round's commit fail.
     SET LOCAL synchronous_commit = off;
+    -- Report the jobs that an earlier admit() had to skip, so that this round sees them.
     IF state.recount_at <= @.now_ms() THEN
         PERFORM @.recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;
+    -- Deleted rows stay in an index until vacuum runs, and slow down scans. A run of them is
+    -- remembered as a "gap", which scans skip (gaps.sql). Gaps only serve speed.
     state := @.find_key_gaps(state, range_starts, range_ends);
     state.claim := new_claim;
     state.claimed_until := @.now_ms() + claim_ms;
@@ -91,9 +93,10 @@ END $$;
 -- Makes the first counts[i] blocked jobs of group_names[i] ready. They get the flags admissions[i],
 -- which record that they count against the limits.
 --
--- The group may have fewer jobs than the coordinator thinks, for example after a cancellation. A
--- "shortfall" event then tells the coordinator that none of the jobs that it knew of is left.
--- marks[i] is its count of the group's arrived jobs, which the event hands back.
+-- The group may have fewer jobs than the coordinator thinks, for example after a cancellation. This
+-- function then writes a "shortfall" event, which hands back marks[i], the total number of jobs
+-- that the coordinator has seen arrive in the group. If that is 10, and 12 have arrived by the time
+-- it reads the event, it knows that at most 2 are left.
 --
 -- A job that another transaction has locked stays blocked, because waiting for it would stop all
 -- groups of the queue. If that causes a shortfall, the coordinator forgets a job that still exists.
@@ -135,6 +138,7 @@ BEGIN
                     LIMIT a.wanted) f
             ) head
         ), deleted AS (
+            -- Remove the chosen jobs. A ctid is the physical address of a row.
             DELETE FROM @.blocked e
             WHERE e.ctid = ANY (ARRAY(SELECT unnest(c.row_ids) FROM chosen c))
         ), shortfalls AS (
@@ -142,6 +146,7 @@ BEGIN
             SELECT queue_name, {JOURNAL_SHORTFALL}, c.group_name, c.missing, c.mark, c.flags
             FROM chosen c WHERE c.missing > 0
         )
+        -- The loop's rows: the flags, and the primary keys (seq) of the jobs that get them.
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
         FROM (
@@ -184,20 +189,25 @@ END $$;
 
 -- ---- kv_read and kv_commit ----------------------------------------------------------------------
 
--- Takes the claim unless new_claim is 0, and reads keys, ranges of keys and the journal. `part`
--- says what a row is:
--- - KV_SUMMARY: the first row. If it says busy, the claim was not taken and no rows follow.
--- - KV_KEY: the value (`data`) of the key at the position numbers[1] of `keys`.
--- - KV_RANGE: a key (`name`) and its value from the range at the position numbers[1].
--- - KV_ARRIVAL, KV_ENTRY: an arrival or another event. `name` is its group.
+-- Begins a round by taking the claim with the token new_claim. If that is 0, it only reads.
+--
+-- One result carries everything that was asked for, and `part` says what a row is:
+-- - KV_SUMMARY: the first row. `numbers` is [is_busy, the time, when the next round is due, the
+--   queue's flags]. If is_busy is 1, the claim was refused and no rows follow.
+-- - KV_KEY: `data` is the value of keys[i], where i is in numbers[1].
+-- - KV_RANGE: `name` and `data` are a key and its value from range i, likewise.
+-- - KV_ARRIVAL, KV_ENTRY: an arrival or another event of the journal. `name` is its group.
 CREATE OR REPLACE FUNCTION @.kv_read(
     queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
+    -- Range i asks for up to range_limits[i] keys, from its start to just before its end.
     range_starts bytea[], range_ends bytea[], range_limits bigint[],
+    -- How much of the journal to read. max_bytes also applies to each range.
     max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint
 ) RETURNS TABLE (part int, numbers bigint[], name bytea, data bytea, id text, header bytea)
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     state @.coordinator;
+    -- The claim was refused, because another round has it or has the advisory lock.
     is_busy boolean;
     first_key bytea;
 BEGIN
@@ -237,7 +247,8 @@ BEGIN
     END LOOP;
 
     -- Read the journal twice, each time up to max_bytes: first the events other than arrivals, and
-    -- then the arrivals of the groups that sort after arrivals_after.
+    -- then the arrivals. These are paged by group, from after the group arrivals_after. One
+    -- customer's million new jobs thus delay neither the other events nor other customers.
     RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
         ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
             e.job_count, e.mark],
@@ -249,7 +260,10 @@ BEGIN
     WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
 END $$;
 
--- Writes keys, where a NULL value deletes its key, and deletes and appends journal entries.
+-- Does the three plain writes of kv_commit():
+-- - Sets keys[i] to new_values[i], or deletes the key if that is NULL.
+-- - Deletes the processed journal entries, each identified by its kind, txid and seq.
+-- - Appends messages, such as "cancel this flow", to the journal.
 CREATE OR REPLACE FUNCTION @.write_keys_and_journal(
     queue_name text, keys bytea[], new_values bytea[],
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]
@@ -278,12 +292,12 @@ BEGIN
     END IF;
 END $$;
 
--- Applies a round's changes atomically. Producers also call it, with an own_claim of 0, to add
--- keys, messages and jobs.
+-- Ends a round by applying its changes atomically. own_claim is the token that it gave kv_read().
+-- Producers also call this, with an own_claim of 0, to add keys, messages and jobs.
 --
--- Returns the rows of push_items(), and last a row with only `summary`: a result code, the time
--- and, after success, three fields of queue_status(). The code is 0, or says why nothing has
--- changed:
+-- Returns the rows of push_items() about the pushed jobs, and then a row with only `summary`. After
+-- success, that is [0, the time, three fields of queue_status()]. Otherwise nothing has changed,
+-- and it is [code, the time], with one of these codes:
 -- - COMMIT_CLAIM_LOST: the claim was replaced, or expected_key has another value than
 --   expected_value.
 -- - EFULL: the queue has no room for must_fit jobs.
@@ -325,6 +339,8 @@ DECLARE
     now_ms bigint;
     workers_to_wake bigint := 0;
 BEGIN
+    -- Scans would skip a key that is written into a gap (see take_claim()). Step 2 must then shrink
+    -- the gap, which is part of the state and so needs the lock.
     IF NOT needs_lock AND keys <> '{}' THEN
         needs_lock := @.has_key_in_gap(queue_name, keys);
     END IF;
@@ -360,7 +376,8 @@ BEGIN
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
         state.gap_ends := @.shrink_key_gaps(state, keys, new_values);
     END IF;
-    -- Arrivals show where jobs were added to `blocked`, so use them before they are deleted.
+    -- `blocked` has gaps too, which must not hide new jobs. Arrivals show where jobs were added, so
+    -- shrink those gaps before the arrivals are deleted.
     IF {JOURNAL_ARRIVAL} = ANY (entry_kinds) OR admit_groups <> '{}' THEN
         PERFORM @.shrink_blocked_gaps(state);
     END IF;

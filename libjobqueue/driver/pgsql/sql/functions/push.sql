@@ -331,8 +331,8 @@ END $$;
 -- three jobs, but the second is already done. `positions` then lists the positions of the first and
 -- third in the request, and only the hooks with such a HOOK_POSITION are inserted.
 --
--- The hooks are flattened into two arrays. Each hook has HOOK_NUMBERS consecutive elements of
--- `numbers` and HOOK_STRINGS of `strings`. The other HOOK_* constants are the offsets of its
+-- The hooks are flattened into two arrays. Each hook has HOOK_NUMBER_COUNT consecutive elements of
+-- `numbers` and HOOK_STRING_COUNT of `strings`. The other HOOK_* constants are the offsets of its
 -- fields.
 CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
 RETURNS void LANGUAGE plpgsql STRICT AS $$
@@ -351,8 +351,9 @@ BEGIN
         bodies => array_agg(strings[first_string + {HOOK_BODY}]),
         max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
     FROM (
-        SELECT i * {HOOK_NUMBERS} + 1 AS first_number, i * {HOOK_STRINGS} + 1 AS first_string
-        FROM generate_series(0, cardinality(numbers) / {HOOK_NUMBERS} - 1) i) hook
+        SELECT i * {HOOK_NUMBER_COUNT} + 1 AS first_number,
+            i * {HOOK_STRING_COUNT} + 1 AS first_string
+        FROM generate_series(0, cardinality(numbers) / {HOOK_NUMBER_COUNT} - 1) i) hook
     WHERE numbers[first_number + {HOOK_POSITION}] = ANY (positions)
     HAVING count(*) > 0;
 END $$;
