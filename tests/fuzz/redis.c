@@ -35,12 +35,12 @@ static void check_job(const rds_reply *reply)
     uint8_t flags;
 
     stored.rescue_counters = jobq__redis_next_string(&iter);
-    stored.entry = jobq__redis_next_string(&iter);
-    stored.priority = (uint8_t)jobq__redis_next_int(&iter);
+    stored.entry_id = jobq__redis_next_string(&iter);
+    stored.stream = (uint8_t)jobq__redis_next_int(&iter);
     stored.deliveries = jobq__redis_next_int(&iter);
     require(r != NULL && jobq__redis_read_job(&stored, reply->count & 1, &batch, r, &flags) == 0);
     require(r->id.p != NULL && r->name.p != NULL);
-    require(r->id.n <= stored.job.n + stored.entry.n + 32 && r->body.n <= stored.job.n);
+    require(r->id.n <= stored.job.n + stored.entry_id.n + 32 && r->body.n <= stored.job.n);
     jobq__batch_free(&batch);
 }
 

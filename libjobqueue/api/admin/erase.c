@@ -152,8 +152,8 @@ static int delete_jobs(jobq__erasure *erasure)
 {
     int rc;
 
-    erasure->run->selection =
-        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = decide_deletion, .context = erasure};
+    erasure->run->selection = (jobq__selection){
+        .states = JOBQ_ANY_STATE, .custom_test = decide_deletion, .context = erasure};
     rc = jobq__remove_matches(erasure->run);
     erasure->run->selection = erasure->selection;
     return rc;

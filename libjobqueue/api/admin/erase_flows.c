@@ -138,7 +138,7 @@ static void erase_member(jobq__txn *txn, erased_member *member)
     if (member->is_first_failure) {
         summary.failure.error = jobq__slice_text("the job was deleted");
         jobq__flow_summary_put(txn, &summary);
-        jobq__txn_delete(txn, jobq__flow_failure_key(txn, flow));
+        jobq__txn_delete(txn, jobq__flow_first_failed_key(txn, flow));
     }
 }
 
@@ -456,8 +456,8 @@ static int delete_flow(jobq__erasure *erasure, examined_flow *flow)
     return rc;
 }
 
-/* Whether one of the flow's callbacks has become due (its bit is in `triggered`) but was never
- * enqueued. That happens if the erasure of a member ends the flow, because an erasure runs no
+/* Whether one of the flow's callbacks has become due (its bit is in `triggered_callbacks`) but was
+ * never enqueued. That happens if the erasure of a member ends the flow, because an erasure runs no
  * callbacks. */
 static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 {
@@ -466,7 +466,7 @@ static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return false;
     for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS; callback++)
-        if ((summary.triggered & (1 << callback)) &&
+        if ((summary.triggered_callbacks & (1 << callback)) &&
             has_unqueued_job(jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + callback)))
             return true;
     return false;

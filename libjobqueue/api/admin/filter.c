@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates the filter with which an operator selects jobs (jobqueue/filter.h), and compares jobs
- * with its parsed form, the "selection". A selection can have a cutoff time (`until_ms`), so that a
- * bulk action leaves newer jobs alone.
+ * Decides which jobs match an operator's filter, as in `jobqueue retry --tag=vip`. It has three
+ * parts:
  *
- * This file also computes failure keys. A failure key is a hash of a job's name and error, which
- * similar failures share. Nothing here depends on the locale of the host program.
+ * - Validation turns the filter (`f`, jobqueue/filter.h) into a "selection" (`s`, filter.h), which
+ *   adds the parsed states and the caller's options. A filter's unused fields are NULL or 0.
+ * - A failure key is a hash of a job's name and error, which similar failures share. The dashboard
+ *   groups dead (permanently failed) jobs by it, and f->key selects one such group.
+ * - Matching tests one job against a selection.
+ *
+ * Nothing here depends on the locale of the host program.
  */
 #include "api/admin/filter.h"
 
@@ -29,6 +33,7 @@ enum { MAX_SEARCH_BYTES = 256 };
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
+/* Parses the reason for which jobs died. "any" gives 0, which selects all reasons. */
 static int parse_reason(const char *name, uint8_t *reason_out)
 {
     int reason = jobq__reason_parse(name);
@@ -44,6 +49,8 @@ static int parse_reason(const char *name, uint8_t *reason_out)
     return 0;
 }
 
+/* Sets a bit mask of states. "retrying" is not a stored state: it selects all waiting jobs here,
+ * and matches_fields then tests each of them. */
 static int parse_states(const char *name, unsigned *states_out)
 {
     jobq_state state;
@@ -75,9 +82,10 @@ static int check_numbers(const jobq_filter *f)
 }
 
 /* An empty string is usually a variable that was not set, and must not select every job. */
-static int check_not_empty(const char *member, const char *value)
+static int check_not_empty(const char *field_name, const char *value)
 {
-    return value && !*value ? jobq__error_invalid(member, "%s must not be empty", member) : 0;
+    return value && !*value ? jobq__error_invalid(field_name, "%s must not be empty", field_name)
+                            : 0;
 }
 
 static int check_strings(const jobq_filter *f)
@@ -102,10 +110,10 @@ static int check_strings(const jobq_filter *f)
 static int restrict_to_dead(jobq__selection *s)
 {
     const jobq_filter *f = &s->filter;
-    const char *member = f->key ? "key" : "reason";
+    const char *field_name = f->key ? "key" : "reason";
 
     if (!(s->states & JOBQ__ONLY_DEAD))
-        return jobq__error_invalid(member, "%s applies only to dead jobs", member);
+        return jobq__error_invalid(field_name, "%s applies only to dead jobs", field_name);
     s->states = JOBQ__ONLY_DEAD;
     s->reason = JOBQ_REASON_ANY_FAILURE;
     return f->reason ? parse_reason(f->reason, &s->reason) : 0;
@@ -155,6 +163,7 @@ static bool is_word_character(char c)
     return c == '-' || jobq__is_digit(c) || (jobq__to_lower(c) >= 'a' && jobq__to_lower(c) <= 'z');
 }
 
+/* Whether a status code may follow this word, as in "HTTP 404". Case is ignored. */
 static bool introduces_status(const char *word, size_t n)
 {
     static const char *const words[] = {"http", "status", "code", "error"};
@@ -210,7 +219,7 @@ void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_S
     snprintf(key_out, JOBQ_FAILURE_KEY_SIZE, "%016" PRIx64, hash);
 }
 
-/* ---- matching -------------------------------------------------------------------------------- */
+/* ---- matching: single fields ----------------------------------------------------------------- */
 
 static bool has_name(const jobq_info *job, const char *name)
 {
@@ -230,6 +239,7 @@ static bool has_tag(const jobq_info *job, const char *tag)
     return false;
 }
 
+/* Whether the worker has made one of the job's attempts, or has the job now. */
 static bool has_worker(const jobq_info *job, const char *worker)
 {
     const char *holder = jobq_info_text(job, JOBQ_INFO_RESERVED_BY, NULL);
@@ -249,9 +259,12 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
-/* A handler can divide its work into steps that have their own retries. When a step fails, the job
- * gets the error and is suspended for the backoff, but the job's count of failures stays 0. A job
- * that its handler has released is left out, because the release may be what delays it. */
+/* Whether the job waits to retry one of its steps, the parts of a handler that have their own
+ * tries. Such a failure does not count in the job's `failures`, so it is recognized indirectly:
+ * the job has an error, and was suspended (delayed) for the step's backoff.
+ *
+ * If the handler has ever called release(), the delay may be due to that, and the result is
+ * false. */
 static bool waits_for_step_retry(const jobq_record *job)
 {
     return job->state == JOBQ_DELAYED && job->error.p && job->counters.suspensions > 0 &&
@@ -276,8 +289,11 @@ bool jobq_info_is_retrying(const jobq_info *job)
     return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
 }
 
-/* If the job has been part of a flow (a chain, batch or graph) from the start, returns when the
- * flow was created. For all other jobs, including callbacks, returns when they were enqueued. */
+/* ---- matching: times ------------------------------------------------------------------------- */
+
+/* Returns when the application submitted the job. The jobs of a flow (a chain, batch or graph) are
+ * all submitted when it is created, even if they are enqueued later. For callbacks, jobs that were
+ * added to a running flow, and jobs without a flow (index -1), it is the time of enqueuing. */
 static int64_t submission_time(const jobq_info *job)
 {
     jobq_slice flow = {0};
@@ -290,23 +306,27 @@ static int64_t submission_time(const jobq_info *job)
     return is_initial_member ? jobq__flow_id_time_ms(flow) : job->record->enqueued_at_ms;
 }
 
-/* Returns the push time to compare with the cutoff. Suppose that a deletion starts at 12:00, and an
- * older chain enqueues its next job at 12:01. With `includes_late_members`, that job is backdated,
- * so that it does not escape the deletion. */
+/* Returns the push time to compare with the "cutoff", s->until_ms. That is usually the start of a
+ * bulk action, which leaves newer jobs alone.
+ *
+ * Suppose that a deletion starts at 12:00, and an older chain enqueues its next job at 12:01. With
+ * `includes_late_members`, that job is backdated, so that it does not escape the deletion. */
 static int64_t effective_push_time(const jobq__selection *s, const jobq_info *job)
 {
     const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
 
     if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
         return enqueued_at_ms;
-    /* A framework's own chain has no creation time. Its jobs only name their "origin", the job that
-     * they derive from, and count as pushed at the cutoff. */
+    /* If Laravel itself runs the chain, its creation time is unknown. Its later jobs can be
+     * recognized, because they name an earlier one as their "origin". They count as pushed at the
+     * cutoff. */
     if (s->follows_origins && jobq__info_context(job, JOBQ__CONTEXT_ORIGIN).p)
         return s->until_ms;
     return submission_time(job);
 }
 
-/* Tests the cutoff, `older_than` and `newer_than`. Ages are measured at the cutoff. */
+/* Tests the cutoff, `older_than` and `newer_than`. A job's age is the time from its push, or for a
+ * dead job from its death, to the cutoff. */
 static bool matches_age(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
@@ -322,9 +342,13 @@ static bool matches_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || age_from_ms > s->until_ms - f->newer_than_ms);
 }
 
-/* Whether the job inherits an argument with this value from its origin. For example, erasing the
- * jobs with user_id=42 also covers the later jobs of their chains that have no user_id of their
- * own. A NULL slice as `name` matches any argument. */
+/* ---- matching: arguments and the whole filter ------------------------------------------------ */
+
+/* In the Laravel chain [ExportUser(user_id=42), SendFile(path)], SendFile "inherits" user_id=42
+ * from its origin, ExportUser. Erasing that user's data must find both jobs, and so sets
+ * `follows_origins`.
+ *
+ * Returns whether the job inherits name=value. A NULL slice as `name` matches any argument. */
 static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
                               const char *value)
 {
@@ -359,6 +383,8 @@ static bool matches_fields(const jobq__selection *s, const jobq_info *job)
            (!f->key || has_failure_key(job, f->key));
 }
 
+/* Tests the filter's free text, which may be an inherited argument, an abbreviated job id, or part
+ * of the job's contents. Returns 1, 0 or an error code. */
 static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
     if (inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
@@ -371,8 +397,8 @@ static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__
 /* Returns 1, 0 or an error code. The store has already applied the queue, state and reason. */
 int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
-    if (s->selects) /* the caller's own test replaces the filter */
-        return s->selects(s->context, job);
+    if (s->custom_test)
+        return s->custom_test(s->context, job);
     if (s->filter.larger_than &&
         jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
         return 0;

@@ -54,7 +54,7 @@ typedef struct {
 
     /* An optional custom test and its argument. If it is set, jobq__selection_matches returns its
      * result and ignores the filter. */
-    int (*selects)(void *context, const jobq_info *job);
+    int (*custom_test)(void *context, const jobq_info *job);
     void *context;
 } jobq__selection;
 

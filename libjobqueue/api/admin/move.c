@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements "jobqueue move", which moves waiting or dead jobs to another queue while workers keep
- * running. It handles one source queue at a time, in passes. A pass:
+ * running. `run->action` is the operator's request, and its field `to` is the target queue.
  *
- * 1. collects the matching jobs as "candidates";
- * 2. refuses those that depend on their queue, such as part of an ordered group (move_check.h);
+ * The work is done in passes. A pass:
+ *
+ * 1. collects the requested jobs as "candidates";
+ * 2. refuses those that depend on their queue, such as the jobs of a chain (move_check.h);
  * 3. moves the rest in the order in which they would have run, because a worker of the target may
  *    start the first before the next has arrived.
  *
- * A pass can miss a job that changes its state. It also cannot move a job that a worker has
- * reserved but may yet return unstarted. Passes are therefore repeated until several have found
- * nothing, or reserved jobs have been awaited for MAX_WAIT_MS. Only the last pass reports the jobs
- * that it skips.
+ * The entry points are in the last two sections. jobq__move_ids makes one pass over a list of ids.
+ * jobq__move_matches makes several passes over each queue, for the jobs that match a filter.
  *
- * A group is a set of jobs, such as those of one customer. If its jobs must run in order, it can
- * move only as a whole. `run->action` is the operator's request. If that has a time budget, a call
- * may stop early and return a cursor for the next call.
+ * Jobs can have a group, such as a customer. If a group's jobs must run in order, moving only some
+ * of them would let the two parts run side by side. Such a group moves as a whole or not at all.
  */
 #include "api/admin/move.h"
 
@@ -34,13 +33,13 @@
 #include "util/str.h"
 
 enum {
-    BATCH = 100,        /* jobs per store call; Redis copies their payloads */
+    BATCH_SIZE = 100,   /* jobs per store call; Redis copies their payloads */
     MAX_WAIT_MS = 5000, /* for reserved jobs, since the last pass that moved a job */
     POLL_MS = 100,
     EMPTY_PASSES = 3 /* in a row; a job that workers keep fetching can escape one */
 };
 
-static const char reserved_text[] =
+static const char reserved_refusal[] =
     "a worker has reserved it; if the worker has died, repeat this when another one has rescued it";
 
 typedef struct {
@@ -52,7 +51,7 @@ typedef struct {
     int64_t fence;   /* its delivery count, by which the store can tell that it has run since */
     size_t position; /* the order of collection */
     bool is_dead, is_cancelled, has_unique_key;
-    bool has_group_state; /* it has any group, even an internal one that a limit has added */
+    bool has_group_state; /* the source queue's limits track it, even if `group` is "" */
 } candidate;
 
 typedef struct {
@@ -61,11 +60,11 @@ typedef struct {
     jobq__buf candidates; /* an array */
     size_t count;
     jobq__arena strings;
-    jobq_workers *workers;       /* read when first needed */
-    bool sees_whole_groups;      /* the pass reads all unfinished jobs of the groups */
-    jobq__id_set partial_groups; /* those that have a job which must stay */
-    int64_t target_room;         /* how many more jobs the target's capacity allows */
-    int64_t moved, reserved;     /* numbers of jobs */
+    jobq_workers *workers;               /* read when first needed */
+    bool sees_whole_groups;              /* the pass reads all unfinished jobs of the groups */
+    jobq__id_set partial_groups;         /* the groups that have a job which must stay */
+    int64_t target_room;                 /* how many more jobs the target's capacity allows */
+    int64_t moved_count, reserved_count; /* jobs moved, and jobs that workers still hold */
 } move_pass;
 
 int jobq__move_check_target(const char *target, const char *source)
@@ -85,9 +84,11 @@ static candidate *candidates_of(const move_pass *pass)
     return (void *)pass->candidates.p;
 }
 
-/* Returns the due time that keeps the job's place in the target. A job may be ahead of others only
- * because it has passed the source's limits (is admitted) or was put at the front. The move clears
- * both marks, so such a job is backdated to the time of its push. */
+/* Returns the due time that keeps the job's place in the target, which sorts by that time.
+ *
+ * Suppose that A was pushed at 10:00 and B at 10:01, and that A became due again at 10:05 after a
+ * failure. A can still be ahead of B, because the source's limits have let it through ("admitted"
+ * it) or put it at the front. The move clears both marks, so A is backdated to 10:00. */
 static int64_t due_time_in_target(const jobq_record *job)
 {
     const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
@@ -223,7 +224,7 @@ static const char *explain_result(int result)
     if (result == JOBQ_EPENDING)
         return "it shares its unique key with a job that must run before or after it; cancel one "
                "of them, or repeat this when the first has ended";
-    return result < 0 ? reserved_text : NULL;
+    return result < 0 ? reserved_refusal : NULL;
 }
 
 static bool can_share_batch(const candidate *a, const candidate *b)
@@ -234,11 +235,11 @@ static bool can_share_batch(const candidate *a, const candidate *b)
 /* Fills `batch` with the candidates for one store call, starting at the index *next, which it
  * advances. Jobs for which the target has no room are refused; cancelled jobs need none. Returns
  * the size of the batch. */
-static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH])
+static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH_SIZE])
 {
     size_t n = 0;
 
-    for (; *next < pass->count && n < BATCH; ++*next) {
+    for (; *next < pass->count && n < BATCH_SIZE; ++*next) {
         candidate *job = &candidates_of(pass)[*next];
         const bool fits = job->is_cancelled || (int64_t)n < pass->target_room;
 
@@ -261,18 +262,18 @@ static bool dry_run_needs_store(const move_pass *pass, candidate *const *batch, 
     for (size_t i = 0; i < n; i++)
         if (batch[i]->has_unique_key)
             return true;
-    return pass->moved == 0;
+    return pass->moved_count == 0;
 }
 
 static void record_results(move_pass *pass, candidate *const *batch, const int *results, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if (results[i] == 0) {
-            pass->moved++;
+            pass->moved_count++;
             if (!batch[i]->is_cancelled)
                 pass->target_room--;
         } else if (results[i] == JOBQ_ENOTFOUND) {
-            pass->reserved++;
+            pass->reserved_count++;
             if (pass->run->action->dry_run)
                 continue; /* not reported, because a real move would wait for the job */
         }
@@ -283,10 +284,10 @@ static void record_results(move_pass *pass, candidate *const *batch, const int *
 /* Moves the jobs in one store call, and updates their refusals and the pass's counters. */
 static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
 {
-    const int64_t moved_before = pass->moved;
-    jobq_slice ids[BATCH];
-    int64_t fences[BATCH], times[BATCH];
-    int results[BATCH] = {0}, rc;
+    const int64_t moved_before = pass->moved_count;
+    jobq_slice ids[BATCH_SIZE];
+    int64_t fences[BATCH_SIZE], times[BATCH_SIZE];
+    int results[BATCH_SIZE] = {0}, rc;
     jobq_queue_change change = {.source = jobq__slice_text(batch[0]->queue),
                                 .target = jobq__slice_text(pass->run->action->to),
                                 .dead = batch[0]->is_dead,
@@ -310,11 +311,11 @@ static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
     }
 
     record_results(pass, batch, results, n);
-    return jobq__action_add_affected(pass->run, pass->moved - moved_before);
+    return jobq__action_add_affected(pass->run, pass->moved_count - moved_before);
 }
 
-/* Deletes the state of the groups whose jobs have all left. A worker would do that, but the source
- * queue may have none. */
+/* A queue keeps a record for each group, to enforce its limits. This deletes the records of the
+ * groups whose jobs have all left. A worker would do that, but the source queue may have none. */
 static void drop_empty_source_groups(const move_pass *pass)
 {
     const candidate *jobs = candidates_of(pass);
@@ -339,9 +340,11 @@ static int read_target_room(move_pass *pass)
     return rc;
 }
 
-/* Moves the candidates in batches, until the time budget runs out. The next call must then collect
- * the rest again, which is slow for a long queue. So if this call has taken 3 s to get here, it
- * moves jobs for at least another 3 s, even beyond its budget. */
+/* Moves the candidates in batches.
+ *
+ * A request can have a time budget, after which it returns and is continued by another call. That
+ * call must collect the remaining jobs again, which is slow for a long queue. So if this call has
+ * taken 3 s to get here, it moves jobs for at least another 3 s, even beyond its budget. */
 static int move_candidates(move_pass *pass)
 {
     const jobq_action *action = pass->run->action;
@@ -351,11 +354,11 @@ static int move_candidates(move_pass *pass)
     int rc = 0;
 
     for (size_t next = 0; next < pass->count && rc == 0;) {
-        candidate *batch[BATCH];
+        candidate *batch[BATCH_SIZE];
         const size_t n = fill_batch(pass, &next, batch);
 
         rc = n > 0 ? move_batch(pass, batch, n) : 0;
-        if (may_stop && pass->moved > 0 && jobq__action_is_out_of_time(pass->run) &&
+        if (may_stop && pass->moved_count > 0 && jobq__action_is_out_of_time(pass->run) &&
             jobq__clock_mono_ms() >= earliest_end_ms)
             break;
     }
@@ -422,6 +425,12 @@ int jobq__move_ids(jobq__action_run *run)
 
 /* ---- by filter ------------------------------------------------------------------------------- */
 
+/* One pass over a queue is not enough. It can miss a job that changes its state during the scan. It
+ * also cannot move a job that a worker has prefetched (reserved), but may yet return unstarted.
+ *
+ * Passes are therefore repeated until EMPTY_PASSES in a row have found nothing to move, or reserved
+ * jobs have been awaited for MAX_WAIT_MS. Only the last pass reports the jobs that it skips. */
+
 /* Where the next call continues if the action's time budget runs out. */
 typedef struct {
     int64_t empty_passes;              /* in a row */
@@ -475,6 +484,8 @@ static int add_unless_running(void *context, const jobq_info *job)
     return add_candidate(pass, job);
 }
 
+/* Step 1 of a pass. The scan is given a custom test instead of the filter, because the jobs that do
+ * not match are of interest too: they show which groups would be split. */
 static int collect_matches(move_pass *pass, const char *queue)
 {
     jobq__selection selection = pass->run->selection;
@@ -486,7 +497,7 @@ static int collect_matches(move_pass *pass, const char *queue)
         selection.states |= JOBQ__ONLY_RESERVED;
     selection.filter.queue = queue;
     selection.needs_only_ids = true;
-    selection.selects = filter_and_note_partial_group;
+    selection.custom_test = filter_and_note_partial_group;
     selection.context = pass;
     return jobq__action_scan(pass->run, &selection, /* has_budget */ false, cursor,
                              add_unless_running, pass);
@@ -498,11 +509,11 @@ static bool prepare_next_pass(const move_pass *pass, move_progress *progress, in
 {
     if (pass->run->action->dry_run)
         return false;
-    if (pass->moved + pass->reserved == 0)
+    if (pass->moved_count + pass->reserved_count == 0)
         return ++progress->empty_passes < EMPTY_PASSES;
 
     progress->empty_passes = 0;
-    if (pass->moved > 0) {
+    if (pass->moved_count > 0) {
         progress->waited_ms = 0;
         return true;
     }
@@ -545,6 +556,8 @@ static bool is_source(const jobq__action_run *run, const char *queue)
     return selected ? strcmp(queue, selected) == 0 : strcmp(queue, run->action->to) != 0;
 }
 
+/* Moves the matching jobs of each source queue. If time runs out, `progress` is saved in the
+ * action's cursor, from which the next call restores it. */
 int jobq__move_matches(jobq__action_run *run)
 {
     move_progress progress = {0};

@@ -344,7 +344,7 @@ static int scan_states(removal_state *removal, unsigned states,
     selection.states = states;
     /* Whole jobs are needed only to find a job's flow, to apply a custom test, or to cancel. */
     selection.needs_only_ids =
-        !(selection.includes_late_members || selection.selects || will_cancel);
+        !(selection.includes_late_members || selection.custom_test || will_cancel);
     /* A dry run counts the summaries here, because it has no PHASE_SUMMARIES. */
     selection.omits_summaries = !is_dry_run(removal);
     rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->scan_cursor,

@@ -77,7 +77,7 @@ static jobq_state current_state(const jobq_scan *scan)
 /* Whether the caller has replaced the filter with a callback that tests each job. */
 static bool has_custom_test(const jobq__selection *selection)
 {
-    return selection->selects != NULL;
+    return selection->custom_test != NULL;
 }
 
 /* Whether this stage's state is covered by the store's list of "retrying" jobs, which wait for

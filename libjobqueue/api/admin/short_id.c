@@ -59,8 +59,10 @@ static int select_job(void *context, const jobq_info *job)
 
 static int add_jobs(id_lookup *lookup)
 {
-    const jobq__selection selection = {
-        .states = JOBQ_ANY_STATE, .needs_only_ids = true, .selects = select_job, .context = lookup};
+    const jobq__selection selection = {.states = JOBQ_ANY_STATE,
+                                       .needs_only_ids = true,
+                                       .custom_test = select_job,
+                                       .context = lookup};
     const jobq_info *job;
     jobq_scan *scan;
     /* is_for_action makes the scan omit the details that are only needed to display a job. */

@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes the child jobs that a handler calls and waits for (call.c). They are stored as the members
- * of a batch, one kind of "flow". In the flow's "summary" record, `created` is the number of
- * children, and `started` is how many of them have been pushed.
+ * Pushes the child jobs that a running job, their parent, starts and then waits for (call.c).
  *
- * The children are pushed in chunks, each in one transaction that locks the parent's queue. A chunk
- * continues from `started`. No child is therefore pushed twice, even if the parent's lease has
- * expired and a second worker is running it too.
+ * The children are stored as a batch. The code calls it a "flow", the general term for batches,
+ * chains and graphs, and keeps its state in a "summary" record (orchestration/flows/format.h).
  *
- * A transaction can change only that one queue. A child for another queue is stored as an event,
- * which jobq__coordinator_catch_up then forwards. After an error (txn->error), a transaction writes
- * nothing, so the functions here need not return at once.
+ * The entry point is jobq__children_push, at the end. It repeats store_chunk, a transaction that:
+ *
+ * 1. locks the parent's queue, and loads or creates the summary;
+ * 2. reopens the flow if the parent has been retried, so that failed children run again;
+ * 3. pushes the next chunk of children.
+ *
+ * Each chunk continues from summary.started, the number of children pushed so far, until that
+ * reaches their total, summary.created. No child is therefore pushed twice, even if the parent's
+ * lease has expired and a second worker is running it too.
+ *
+ * After an error (txn->error), a transaction writes nothing, so the functions here need not return
+ * at once.
  */
 #include "api/steps/children.h"
 
@@ -24,8 +30,9 @@
 #include "orchestration/flows/parent.h"
 #include "orchestration/limits/rules.h"
 
-enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
+enum { KEEP_FOR_MS = 24 * 3600 * 1000 }; /* how long the finished flow is retained */
 
+/* What jobq__children_push shares with its transactions. */
 typedef struct {
     const jobq__children *children;
     /* Set by each store_chunk: */
@@ -34,14 +41,17 @@ typedef struct {
     bool must_retry;   /* the reopened flow has dead children */
 } push_state;
 
+/* The state of one transaction while it adds children. */
 typedef struct {
     jobq__event_list to_forward; /* the children for other queues */
     jobq_slice ordered_group;    /* caches read_ordered_group; NULL until it is needed */
 } chunk;
 
-/* Copies the parent's context to the child, except for the keys that begin with "$", which describe
- * the parent itself. Errors are ignored: the child keeps a key that it has already, and goes
- * without one that does not fit. */
+/* ---- preparing a child ----------------------------------------------------------------------- */
+
+/* Copies the parent's context (key-value pairs such as a request id) to the child, except for the
+ * keys that begin with "$", which describe the parent itself. Errors are ignored: the child keeps a
+ * key that it has already, and goes without one that does not fit. */
 static void inherit_context(const jobq_job *parent, jobq_message *child_message)
 {
     /* This copies "tracestate" only if the child has no trace of its own, so the loop skips it. */
@@ -57,6 +67,8 @@ static void inherit_context(const jobq_job *parent, jobq_message *child_message)
     jobq__error_clear();
 }
 
+/* Fills `push` for child number `index`. The child inherits its parent's context and tags and,
+ * unless it has its own, the queue and priority. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push)
 {
@@ -74,6 +86,10 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
     return rc;
 }
 
+/* ---- creating and reopening the flow --------------------------------------------------------- */
+
+/* Stores the parent's name, tags and arguments with the flow. A request to erase one user's data
+ * can then find the flow through them. */
 static void store_parent_description(jobq__txn *txn, jobq_slice flow, const jobq_job *parent)
 {
     const jobq_slice key = jobq__flow_parent_key(txn, flow);
@@ -103,20 +119,23 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
     return summary;
 }
 
-/* Makes the flow run again for a parent that has been retried. `generation` counts these
- * reopenings. If the parent's earlier run stopped waiting, it has cancelled the children and set
- * is_withdrawn. */
+/* Suppose that a child fails for good, the parent fails with it, and an operator retries the
+ * parent. The parent then uses the same flow again, so that done children keep their results and
+ * only the dead ones are retried. This resets the summary for that. `generation` is 1 for the first
+ * reopening, 2 for the second, and so on. */
 static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
 {
-    /* A child that has been asked to stop must be dead before it can be retried. */
+    /* If the parent's earlier run stopped waiting, it has cancelled the children (is_withdrawn).
+     * They must have ended before they can be retried. */
     if (summary->is_withdrawn && jobq__flow_has_active_members(summary))
         jobq__txn_fail(txn, jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
                                                    "the child jobs are still being cancelled"));
     summary->generation = generation;
     summary->state = JOBQ_FLOW_RUNNING;
-    summary->retrying = summary->dead - summary->cancelled;
+    /* Children that someone other than the parent has cancelled stay dead. */
+    summary->dead_to_retry = summary->dead - summary->cancelled;
     summary->finished_at_ms = 0;
-    summary->is_sealed = false;
+    summary->is_sealed = false; /* children may remain to be pushed */
     summary->is_withdrawn = false;
     summary->is_reported = false; /* the parent must be given the outcomes again */
     summary->cancels_hard = false;
@@ -124,8 +143,10 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     jobq__parent_watch_after(txn, summary->id, 0);
 }
 
-/* Returns the parent's group if that is ordered (its jobs run strictly one at a time), or else
- * "". */
+/* ---- detecting a deadlock -------------------------------------------------------------------- */
+
+/* Jobs can have a group, such as a customer. If the group is "ordered", they run strictly one after
+ * another. Returns the parent's group if it is ordered, or else "". */
 static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
 {
     jobq_slice ordered_group = jobq__slice_text("");
@@ -138,6 +159,7 @@ static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         jobq__txn_fail(txn, rc);
     if (rc >= 0 && found.first && found.first->group.n > 0) {
+        /* A limit may have appended a suffix to the stored name, which is removed here. */
         const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
 
         if (jobq__shared_rules_load(txn, &shared) &&
@@ -163,6 +185,8 @@ static void reject_ordered_group_deadlock(jobq__txn *txn, const jobq_job *parent
                                             parent->id, (int)group.n, (const char *)group.p));
 }
 
+/* ---- pushing --------------------------------------------------------------------------------- */
+
 /* Returns the push of one child as bytes that the transaction owns. */
 static jobq_slice encode_child(jobq__txn *txn, const jobq__children *children, size_t index,
                                jobq_push *push_out)
@@ -175,7 +199,11 @@ static jobq_slice encode_child(jobq__txn *txn, const jobq__children *children, s
     return jobq__txn_encoded(txn);
 }
 
-/* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
+/* Pushes the next child, and returns its size.
+ *
+ * The transaction can change only the parent's queue. A child for another queue is therefore stored
+ * as an event, as in a transactional outbox. After the commit, jobq__children_push calls
+ * jobq__coordinator_catch_up to forward it. */
 static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary,
                         chunk *current)
 {
@@ -263,7 +291,7 @@ static void store_chunk(jobq__txn *txn, void *user_data)
         return;
     if (summary.generation < progress->children->generation)
         reopen_flow(txn, &summary, progress->children->generation);
-    progress->must_retry = summary.retrying > 0;
+    progress->must_retry = summary.dead_to_retry > 0;
 
     /* A cancelled flow takes no more children, even if some have not been pushed. */
     progress->is_finished = summary.is_sealed || jobq__flow_is_stopped(&summary);
@@ -280,6 +308,7 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
 {
     const jobq_slice parent_queue = children->parent->queue;
     push_state progress = {.children = children};
+    /* Record that this queue has flows, so that listings look at it. */
     int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, parent_queue);
 
     while (rc == 0 && !progress.is_finished) {
@@ -287,9 +316,9 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
         if (rc == 0 && progress.must_forward)
             jobq__coordinator_catch_up(store, parent_queue, /* timeout_ms */ 0);
     }
-    /* This retries by the flow's own list, not by the child ids that the parent has saved. An id
-     * depends on the child's queue. If the parent crashed after saving the ids, and its next run
-     * pushed a child to another queue, the saved id is wrong. */
+    /* Retry the children that the flow itself lists as dead. The ids that the parent has saved
+     * would not do, because an id depends on the child's queue: the parent may have saved them,
+     * crashed, and chosen another queue in its next run. */
     return rc == 0 && progress.must_retry
                ? jobq__flow_retry_dead(store, parent_queue, children->flow)
                : rc;

@@ -18,7 +18,7 @@
  * Three types describe a step:
  *
  * - jobq__step_record is what the store keeps. jobq__steps_write stores it. That counts as progress
- *   and resets the job's own tries and timeout, unless the write is marked `is_repetition`.
+ *   and resets the job's own tries and timeout, unless the write is marked `makes_no_progress`.
  * - jobq__begun_step is this run's state of the step, including its current record.
  * - jobq_step is the copy that the binding (the PHP or Python extension) sees.
  */
@@ -94,9 +94,9 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     record = begun->record;
     /* Only a new cursor is progress and resets the failures. Otherwise a function that always fails
      * after the same checkpoint would be retried forever. */
-    write.is_repetition = jobq__slice_equal(jobq__slice(cursor.body, cursor.n),
-                                            jobq__slice(record.value.body, record.value.n));
-    if (!write.is_repetition)
+    write.makes_no_progress = jobq__slice_equal(jobq__slice(cursor.body, cursor.n),
+                                                jobq__slice(record.value.body, record.value.n));
+    if (!write.makes_no_progress)
         forget_failures(&record);
     record.value = cursor;
     rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job));
@@ -242,7 +242,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     const int64_t delay_ms =
         forbids_retry(&policy, failure) ? -1 : retry_delay(job, &policy, record.failures + 1);
     const bool will_retry = delay_ms >= 0;
-    jobq__step_write write = {.record = &record, .is_repetition = will_retry};
+    jobq__step_write write = {.record = &record, .makes_no_progress = will_retry};
     int rc;
 
     set_failure_fields(job, &record, error, /* is_final */ !will_retry);
@@ -353,7 +353,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
     const bool has_never_started = stores_every_start && !begun->is_stored;
     const bool was_interrupted = !has_never_started && jobq__steps_was_interrupted(job, begun);
     /* An interruption that is charged to the step must not also use up the job's own tries. */
-    jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
+    jobq__step_write write = {.record = &begun->record, .makes_no_progress = !was_interrupted};
     int rc = 0;
 
     begun->record.is_started = true;

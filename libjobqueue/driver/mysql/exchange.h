@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parts of an exchange, the transaction that settles a worker's finished jobs (records their
- * outcomes) and reserves new ones. settle.c and reserve.c form the slow path, and fast_path.c does
- * the work of both in one statement.
+ * The functions from which exchange.c builds an "exchange", the transaction in which a worker
+ * settles its finished jobs (records their outcomes) and reserves new ones. There are two ways:
+ *
+ * - The fast path does everything in one statement, but handles only simple cases, on MariaDB.
+ * - The slow path handles all cases, with separate statements for settling and for reserving.
+ *
+ * In all functions, `exchange` is the worker's request, and exchange->out receives the reserved
+ * jobs. `status` holds what an exchange reads first, such as the server's time and whether the
+ * worker's lease is valid.
  */
 #ifndef JOBQ_DRIVER_MYSQL_EXCHANGE_H
 #define JOBQ_DRIVER_MYSQL_EXCHANGE_H
@@ -10,17 +16,18 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
-/* The columns of a reserved job, which sql/schema.sql describes. The body is NULL if it has to be
- * fetched separately. */
+/* ---- reading reserved jobs, for both paths (reserve.c) --------------------------------------- */
+
+/* The positions of the columns in the row of a reserved job. sql/schema.sql describes them. */
 enum {
-    JOB_SEQ,
-    JOB_RANK,
+    JOB_SEQ,  /* the primary key */
+    JOB_RANK, /* encodes the priority */
     JOB_AVAILABLE_AT,
     JOB_ID,
     JOB_NAME,
     JOB_VERSION,
     JOB_UNIQUE_KEY,
-    JOB_COUNTERS,
+    JOB_COUNTERS, /* the first of several columns: deliveries, failures and so on */
     JOB_CANCEL = JOB_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
     JOB_GROUP,
     JOB_ADMISSION,
@@ -29,40 +36,56 @@ enum {
     JOB_DEDUP_MS,
     JOB_HAS_ATTACHMENTS,
     JOB_HEADER,
-    JOB_BODY,
+    JOB_BODY, /* NULL for a large body, which is fetched separately */
     JOB_BODY_SIZE,
     JOB_COLUMN_COUNT
 };
 
-/* The jobs that one exchange has reserved so far. A nonce is a random number that identifies one
- * delivery of a job. Rescued jobs are those recovered from a worker whose lease expired. */
+/* Keeps count of the jobs that one exchange has reserved so far. */
 typedef struct {
     jobq_exchange *exchange;
     mysql_status *status;
-    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq) */
+    /* A random number. Adding a job's primary key gives its "nonce", with which the worker later
+     * proves that this delivery of the job is its own. */
+    int64_t nonce_base;
+    /* The number of jobs, the size of their bodies, and how many were recovered from a dead worker
+     * ("rescued"). */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;
 
+/* Returns a reservation without jobs, and with a new nonce_base. */
 reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status);
-/* Appends the job in the current row to exchange->out. `queue` is not copied, so its memory must
- * belong to exchange->out already. */
+/* Appends the job in the current row to exchange->out, and counts it in `reserved`. The name
+ * `queue` is not copied, so its memory must belong to exchange->out. Returns 0 or an error code. */
 int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued);
+
+/* ---- the slow path (reserve.c, settle.c) ----------------------------------------------------- */
+
 /* Reserves up to exchange->want jobs into exchange->out. Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status);
 
-/* Stores the outcomes in exchange->settle, in the caller's transaction. Returns 0, an error, or
- * SETTLE_MISMATCH if a multi-row statement matched fewer jobs than expected. The caller must then
- * roll back and retry with `one_by_one` set. */
 enum { SETTLE_MISMATCH = 1 };
+
+/* Stores the outcomes in exchange->settle, in the caller's transaction. Returns 0, SETTLE_MISMATCH
+ * or an error code.
+ *
+ * Without `one_by_one`, it assumes that the jobs need no special handling, and settles many with
+ * one statement. If that matches only 9 of 10 jobs, for example because the worker has lost one,
+ * the result is SETTLE_MISMATCH. The caller must then roll back and retry with `one_by_one`. */
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
                        bool one_by_one);
 
+/* ---- the fast path (fast_path.c) ------------------------------------------------------------- */
+
 enum { FAST_PATH_MAX_JOBS = 64 }; /* applies to settled and to reserved jobs */
+
+/* Whether the server supports the fast path, and the exchange is small and simple enough. */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *exchange);
-/* Returns SQL_FAST_PATH_* or an error. Unless the result is SQL_FAST_PATH_OK nothing has changed,
- * and the caller must use the slow path. */
+/* Runs the whole exchange, commits, and returns SQL_FAST_PATH_OK. After SQL_FAST_PATH_DECLINED or
+ * SQL_FAST_PATH_MISMATCH, nothing has changed, and the caller must use the slow path. After an
+ * error code, it must roll back. */
 int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status);
 
 #endif

@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes stored jobs and lease tokens. A stored job has two strings:
+ * Encodes and decodes the jobs that are stored in Redis, and their lease tokens. A stored job has
+ * two strings:
  *
  *   job       what was pushed: a fixed-size prefix with flags and lengths, then the id, name,
  *             unique key, group, deduplication window, header and body
  *   metadata  what changes between attempts: a flag byte, 8-byte times and counters, and a byte
  *             for has_attachments; a new ready job has none
  *
- * A ready job is an entry of a Redis stream. Each priority has two streams, whose numbers are
- * `priority` and `priority + RDS_PRIORITIES`. The second is for jobs that a limit has let through.
+ * A ready job is an entry of a Redis stream. Redis gives each entry an id, which is unrelated to
+ * the job's id, and contains the time at which the entry was added.
  *
  * job.lua and metadata.lua in scripts/includes read the same formats and explain each field.
- *
- * A lease token identifies one delivery of a job. The worker presents it with the job's outcome.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -67,10 +66,14 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+/* Appends the string `job` for a push. split_job reads the same layout. */
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
-    /* Most flags say which optional parts the job has. RDS_JOURNALED means that its end is logged,
-     * for example for its batch, and RDS_TRACKED that its result is kept. */
+    /* Most flags say which optional parts the job has. The others are:
+     *
+     *   RDS_CUSTOM_ID  the id was not generated for this push (fresh_id), so it may exist already
+     *   RDS_JOURNALED  the job's end is logged, for example for its batch
+     *   RDS_TRACKED    its result is kept */
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
                 (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0) |
@@ -95,6 +98,8 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__buf_add(out, item->body.p, item->body.n);
 }
 
+/* Appends the string `metadata` for a job that is copied from another store (restore.c). For other
+ * jobs, the Lua scripts write it. `fields` must have the same order as in read_metadata. */
 void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;
@@ -145,12 +150,12 @@ static bool copy_field(jobq_batch *out, jobq_slice *to, jobq_slice from)
 
 /* An entry that cannot be decoded is delivered as a job named "malformed", so that it neither
  * disappears nor blocks the queue. */
-static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+static bool read_malformed(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                            jobq_record *record)
 {
     char id[80];
-    int n = snprintf(id, sizeof(id), "malformed-%d-%.*s", stored->priority, (int)stored->entry.n,
-                     (const char *)stored->entry.p);
+    int n = snprintf(id, sizeof(id), "malformed-%d-%.*s", stored->stream, (int)stored->entry_id.n,
+                     (const char *)stored->entry_id.p);
 
     if (n >= (int)sizeof(id)) /* cannot happen with a valid entry id */
         n = sizeof(id) - 1;
@@ -158,7 +163,7 @@ static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_ba
         return false;
     record->version = 1;
     return copy_field(out, &record->name, jobq__slice_text("malformed")) &&
-           (keys_only || copy_field(out, &record->body, stored->job));
+           (omits_payload || copy_field(out, &record->body, stored->job));
 }
 
 /* The parts of an encoded job that follow its prefix. A part that the job lacks is empty. */
@@ -176,8 +181,9 @@ static inline bool take(jobq_slice *rest, size_t n, jobq_slice *part_out)
     return true;
 }
 
-/* Returns false if the job is malformed. With `keys_only`, it may end before its header. */
-static bool split_job(jobq_slice job, bool keys_only, job_parts *parts)
+/* Returns false if the job is malformed. With `omits_payload`, the header and body may be
+ * missing. */
+static bool split_job(jobq_slice job, bool omits_payload, job_parts *parts)
 {
     const unsigned char *prefix = job.p;
     size_t key_size, dedup_size, header_size;
@@ -187,7 +193,7 @@ static bool split_job(jobq_slice job, bool keys_only, job_parts *parts)
         return false;
     key_size = jobq__redis_read_le(prefix + KEY_SIZE_AT, 2);
     dedup_size = prefix[FLAGS_AT] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
-    header_size = keys_only ? 0 : jobq__redis_read_le(prefix + HEADER_SIZE_AT, 4);
+    header_size = omits_payload ? 0 : jobq__redis_read_le(prefix + HEADER_SIZE_AT, 4);
 
     rest = jobq__slice(prefix + RDS_JOB_PREFIX_SIZE, job.n - RDS_JOB_PREFIX_SIZE);
     return take(&rest, prefix[ID_SIZE_AT], &parts->id) &&
@@ -198,17 +204,17 @@ static bool split_job(jobq_slice job, bool keys_only, job_parts *parts)
            take(&rest, header_size, &parts->header) && take(&rest, rest.n, &parts->body);
 }
 
-/* Decodes stored->job. `keys_only` leaves out the header and the body. Returns false if out of
+/* Decodes stored->job. `omits_payload` leaves out the header and the body. Returns false if out of
  * memory. */
-static bool read_pushed_fields(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+static bool read_pushed_fields(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                                jobq_record *record, uint8_t *token_flags_out)
 {
     const unsigned char *prefix = stored->job.p;
     job_parts parts;
     uint8_t flags;
 
-    if (!split_job(stored->job, keys_only, &parts))
-        return read_malformed(stored, keys_only, out, record);
+    if (!split_job(stored->job, omits_payload, &parts))
+        return read_malformed(stored, omits_payload, out, record);
 
     flags = prefix[FLAGS_AT];
     *token_flags_out = flags & RDS_JOB_FLAGS;
@@ -224,7 +230,7 @@ static bool read_pushed_fields(const rds_stored_job *stored, bool keys_only, job
         return false;
     if (parts.group.n > 0 && !copy_field(out, &record->group, parts.group))
         return false;
-    if (keys_only)
+    if (omits_payload)
         return true;
     if ((flags & RDS_HEADER) && !copy_field(out, &record->header, parts.header))
         return false;
@@ -251,7 +257,7 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     rds_entry_id entry = {0, 0};
 
     if (stored->meta.n != RDS_META_SIZE) {
-        jobq__redis_parse_entry_id(stored->entry, &entry);
+        jobq__redis_parse_entry_id(stored->entry_id, &entry);
         record->counters.deliveries = record->fence = stored->deliveries;
         record->enqueued_at_ms = record->deadline_base_ms = record->available_at_ms =
             (int64_t)entry.ms;
@@ -271,21 +277,24 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 }
 
 /* Decodes a job into `record`, and sets *flags_out to the flags for its lease token. */
-int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out)
 {
     uint8_t flags = 0;
 
-    if (!read_pushed_fields(stored, keys_only, out, record, &flags))
+    if (!read_pushed_fields(stored, omits_payload, out, record, &flags))
         return jobq__error_nomem();
 
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
     if (stored->meta.n == RDS_META_SIZE)
         flags |= RDS_HAS_METADATA;
-    record->priority = stored->priority % RDS_PRIORITIES; /* from a stream's number */
+    /* Each priority has two streams, numbered `priority` and `priority + RDS_PRIORITIES`. The
+     * second is for jobs that a limit has let through. */
+    record->priority = stored->stream % RDS_PRIORITIES;
 
-    /* A cancel request (one digit) and the counters of a rescue override the metadata. */
+    /* What has happened since the stream entry was written is stored separately, and overrides its
+     * metadata: a request to cancel the job (JOBQ_CANCEL_* as a digit), and a rescue. */
     if (stored->cancel_request.n == 1)
         record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {
@@ -312,7 +321,8 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
-/* Packs a token into three words. From high to low bits:
+/* A lease token identifies one delivery of a job. The worker presents it with the job's outcome.
+ * This packs it into three words. From high to low bits:
  *
  *   word 0  stream number (8), flags (8), time of the entry id (48)
  *   word 1  sequence number of the entry id (64)

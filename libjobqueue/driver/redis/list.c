@@ -85,8 +85,8 @@ static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
     record->state = (uint8_t)jobq__redis_next_int(&iter);
     info.queue = jobq__redis_next_string(&iter);
     info.id = jobq__redis_next_string(&iter);
-    info.stored.priority = (uint8_t)jobq__redis_next_int(&iter);
-    info.stored.entry = jobq__redis_next_string(&iter);
+    info.stored.stream = (uint8_t)jobq__redis_next_int(&iter);
+    info.stored.entry_id = jobq__redis_next_string(&iter);
     info.stored.deliveries = jobq__redis_next_int(&iter);
     info.worker = jobq__redis_next_string(&iter);
     info.lease_expires_at = jobq__redis_next_int(&iter);

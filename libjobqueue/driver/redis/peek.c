@@ -18,7 +18,7 @@ enum { FIXED_ARGS = 2, ARGS_PER_RANGE = 2, VALUES_PER_JOB = 4 };
  * of the rest of its lane. The lane is stored in the job's `group` field. */
 static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
 {
-    rds_stored_job stored = {.entry = jobq__slice_text("")};
+    rds_stored_job stored = {.entry_id = jobq__slice_text("")};
     jobq_record record = {0};
     const jobq_counters *counters = &record.counters;
     uint8_t flags;
@@ -26,8 +26,8 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
 
     stored.job = jobq__redis_next_string(iter);
     stored.meta = jobq__redis_next_string(iter);
-    stored.priority = (uint8_t)jobq__redis_next_int(iter);
-    rc = jobq__redis_read_job(&stored, /* keys_only */ false, out, &record, &flags);
+    stored.stream = (uint8_t)jobq__redis_next_int(iter); /* the priority serves as its number */
+    rc = jobq__redis_read_job(&stored, /* omits_payload */ false, out, &record, &flags);
     *job = (jobq_peeked_job){.id = record.id,
                              .name = record.name,
                              .header = record.header,

@@ -372,14 +372,14 @@ bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue);
 typedef struct {
     jobq_slice job, meta;       /* what was pushed, and what changes between attempts */
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
-    jobq_slice entry;           /* entry id; empty unless the job is in a stream */
-    uint8_t priority;           /* for a job in a stream, the stream number */
+    jobq_slice entry_id;        /* empty unless the job is in a stream */
+    uint8_t stream;             /* the stream number; for a job in no stream, its priority */
     int64_t deliveries;         /* of this stream entry, as counted by Redis */
     jobq_slice cancel_request;  /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
     bool has_attachments;       /* it has saved steps or signals; if false, `meta` decides */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
-int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out);
 /* These encode the fields `job` and `meta` of rds_stored_job. */
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the stream entries that a worker has reserved to job records, for exchange.c.
- * `fetch->exchange` says how many jobs the worker wants, and its batch `out` receives them.
+ * Reads the replies with which Redis hands jobs to a worker, and converts them to job records.
+ * exchange.c sends the commands. `fetch` holds the progress of one request for jobs:
+ * `fetch->exchange` says how many the worker wants, and its batch `out` receives them.
  *
- * The entries come from two commands in one pipeline. The script reserve.lua goes first. Passing
- * jobs through Lua is slow, so the script leaves the new jobs of one stream (store->direct) to a
- * plain XREADGROUP, the "direct read".
+ * Ready jobs are entries of Redis streams, of which a queue has several for its priorities. They
+ * come from two commands in one pipeline. The script reserve.lua goes first. Passing jobs through
+ * Lua is slow, so the script leaves the new jobs of one stream (store->direct) to a plain
+ * XREADGROUP, the "direct read".
  *
  * The direct read is sent before the script's result is known, so it can return a "surplus" of
  * jobs, which are made ready again (requeued). There are two causes:
  *
  * - The worker wants 10 jobs, the script returns 4, and the direct read another 10.
- * - The worker has no lease in the stream's queue. A lease is kept per queue, and its expiry is how
- *   the jobs of a dead worker are recovered ("rescued").
+ * - The worker has no lease in the stream's queue. A dead worker's jobs are recovered ("rescued")
+ *   when its lease in their queue expires, so it must not hold jobs without one.
  */
 #include "driver/redis/exchange.h"
 
@@ -37,20 +39,20 @@ size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
     return fetch->exchange->want_bytes > 0 && fitting < want ? fitting : want;
 }
 
-/* ---- reading --------------------------------------------------------------------------------- */
+/* ---- collecting jobs ------------------------------------------------------------------------- */
 
 /* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
-static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue, const rds_stored_job *stored,
-                                   bool has_lease)
+static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue_index,
+                                   const rds_stored_job *stored, bool has_lease)
 {
     jobq_exchange *exchange = fetch->exchange;
     rds_token token = {.deliveries = (uint32_t)stored->deliveries,
-                       .queue_hash = jobq__redis_queue_hash(exchange->queues[queue]),
-                       .stream = stored->priority};
+                       .queue_hash = jobq__redis_queue_hash(exchange->queues[queue_index]),
+                       .stream = stored->stream};
     jobq_record *record;
     int rc;
 
-    if (!jobq__redis_parse_entry_id(stored->entry, &token.entry))
+    if (!jobq__redis_parse_entry_id(stored->entry_id, &token.entry))
         return jobq__redis_protocol_error(fetch->store);
     if (jobq__redis_has_enough_jobs(fetch) || !has_lease) {
         fetch->surplus[fetch->surplus_count++] = token;
@@ -60,21 +62,24 @@ static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue, const rds_sto
     if (!record)
         return jobq__error_nomem();
 
-    rc = jobq__redis_read_job(stored, /* keys_only */ false, exchange->out, record, &token.flags);
+    rc = jobq__redis_read_job(stored, /* omits_payload */ false, exchange->out, record,
+                              &token.flags);
     if (rc < 0)
         return rc;
 
-    record->queue =
-        jobq_batch_copy(exchange->out, exchange->queues[queue].p, exchange->queues[queue].n);
+    record->queue = jobq_batch_copy(exchange->out, exchange->queues[queue_index].p,
+                                    exchange->queues[queue_index].n);
     record->token = jobq__redis_token(&token);
     record->state = JOBQ_RESERVED;
     fetch->count++;
     fetch->bytes += record->body.n;
     fetch->rescued_count += record->was_rescued;
-    fetch->last_queue = queue;
-    fetch->last_stream = stored->priority;
+    fetch->last_queue = queue_index;
+    fetch->last_stream = stored->stream;
     return record->queue.p ? 0 : jobq__error_nomem();
 }
+
+/* ---- the reply of reserve.lua ---------------------------------------------------------------- */
 
 /* Keeps in fetch->due_ms the earliest time at which any server needs maintenance, for example
  * because a delayed job becomes due. `due_ms` (0 = never) and `now_ms` come from one server. The
@@ -91,7 +96,8 @@ void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms
         fetch->due_ms = due_ms;
 }
 
-/* Reads when a queue's limits, schedules or flows next need processing.
+/* Reads a queue's status, which tells the worker when to process the queue's limits, schedules and
+ * batches next (due_at_ms). `now_ms` is the time at which this script ran.
  *
  * Suppose that the first reply of this fetch had the time 100, this script ran at 105, and a
  * schedule was due at 103. The worker takes 100 (fetch->now_ms) for the current time, and would
@@ -105,12 +111,13 @@ static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int
     return status;
 }
 
+/* Reads the values of one job, still encoded. job.c describes and decodes them. */
 static rds_stored_job next_stored_job(rds_iter *iter)
 {
     rds_stored_job stored = {0};
 
-    stored.priority = (uint8_t)jobq__redis_next_int(iter);
-    stored.entry = jobq__redis_next_string(iter);
+    stored.stream = (uint8_t)jobq__redis_next_int(iter);
+    stored.entry_id = jobq__redis_next_string(iter);
     stored.deliveries = jobq__redis_next_int(iter);
     stored.job = jobq__redis_next_string(iter);
     stored.meta = jobq__redis_next_string(iter);
@@ -136,9 +143,14 @@ static void record_script_flags(rds_fetch *fetch, int64_t flags)
         fetch->joined_queue = true;
 }
 
-/* Reads the reply of reserve.lua, which ran for the queues from range_start up to range_end. The
- * reply is a flat list: the time, when maintenance is due, flags, values for each queue, and values
- * for each job. The script gives the worker a lease in each queue from which it returns a job. */
+/* Reads the reply of reserve.lua, which ran for the worker's queues from the index range_start up
+ * to range_end. The reply is a flat list:
+ *
+ * - the server's time, when maintenance is due, and flags;
+ * - for each queue, which of its streams are in use, and its status if the worker asked for it;
+ * - for each job, the index of its queue within the range, and the values of next_stored_job.
+ *
+ * The script gives the worker a lease in each queue from which it returns a job. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
@@ -159,17 +171,19 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     }
 
     while (jobq__redis_has_next(&iter) && rc == 0) {
-        const size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
+        const size_t queue_index = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
         const rds_stored_job stored = next_stored_job(&iter);
 
-        rc = queue < fetch->range_end
-                 ? add_to_batch_or_surplus(fetch, queue, &stored, /* has_lease */ true)
+        rc = queue_index < fetch->range_end
+                 ? add_to_batch_or_surplus(fetch, queue_index, &stored, /* has_lease */ true)
                  : jobq__redis_protocol_error(fetch->store);
     }
 
     record_script_flags(fetch, flags);
     return rc;
 }
+
+/* ---- the reply of the direct read ------------------------------------------------------------ */
 
 /* Extracts the fields j (job) and m (metadata). If another program wrote an entry without j, its
  * first other field is taken as the job. */
@@ -190,11 +204,11 @@ static void read_fields(const rds_reply *fields, rds_stored_job *stored)
 
 static int read_direct_entry(rds_fetch *fetch, const rds_reply *entry)
 {
-    rds_stored_job stored = {.priority = fetch->store->direct.stream, .deliveries = 1};
+    rds_stored_job stored = {.stream = fetch->store->direct.stream, .deliveries = 1};
 
     if (entry->count != 2)
         return jobq__redis_protocol_error(fetch->store);
-    stored.entry = jobq__slice(entry->item[0]->p, entry->item[0]->n);
+    stored.entry_id = jobq__slice(entry->item[0]->p, entry->item[0]->n);
     read_fields(entry->item[1], &stored);
     return add_to_batch_or_surplus(fetch, fetch->store->direct.queue, &stored,
                                    fetch->has_direct_lease);
@@ -221,7 +235,7 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
     if (!fetch->surplus)
         return jobq__error_nomem();
     if (entries->count >= jobq__redis_direct_read_count(fetch))
-        fetch->exhausted = false;
+        fetch->exhausted = false; /* the reply is full, so more jobs may be ready */
     for (size_t i = 0; i < entries->count && rc == 0; i++)
         rc = read_direct_entry(fetch, entries->item[i]);
     return rc;
@@ -238,9 +252,9 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
 {
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_command(conn, "XCLAIM", 8);
+    jobq__redis_begin_command(conn, "XCLAIM", /* arguments */ 8);
     jobq__redis_add_stream_key(store, queue, token->stream);
-    jobq__redis_add_string(conn, "workers");
+    jobq__redis_add_string(conn, "workers"); /* the consumer group */
     jobq__redis_add_string(conn, token->flags & RDS_RESCUED ? "rescued" : "requeued");
     jobq__redis_add_string(conn, "0"); /* minimum idle time */
     jobq__redis_add_entry_id(conn, token->entry);

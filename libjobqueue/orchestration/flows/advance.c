@@ -213,8 +213,8 @@ static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__fl
                   jobq__slice_text(is_cancelled ? "c" : ""));
 }
 
-/* Reverses add_dead_job. A reopened flow counts in `retrying` the dead jobs that have yet to be
- * retried, so that it does not finish again before they have run. */
+/* Reverses add_dead_job. A reopened flow counts in `dead_to_retry` the dead jobs that have yet to
+ * be retried, so that it does not finish again before they have run. */
 static void remove_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     const jobq_slice key = jobq__member_dead_key(txn, flow->id, event->job_id);
@@ -223,8 +223,8 @@ static void remove_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq_
     flow->summary.dead--;
     if (was_cancelled)
         flow->summary.cancelled--;
-    else if (flow->summary.retrying > 0)
-        flow->summary.retrying--;
+    else if (flow->summary.dead_to_retry > 0)
+        flow->summary.dead_to_retry--;
     jobq__txn_delete(txn, key);
 }
 
@@ -382,7 +382,7 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     /* A flow has finished when no member is queued or running, and none is still to come: from the
      * producer, as the dependent of a done member, or as a retry after a reopening. */
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
-                             summary->notifying <= 0 && summary->retrying <= 0;
+                             summary->notifying <= 0 && summary->dead_to_retry <= 0;
     /* A flow that is not stopped skips only erased members, and those do not make it fail. */
     const bool is_complete = summary->done + summary->skipped >= summary->created + summary->added;
 

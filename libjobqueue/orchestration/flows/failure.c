@@ -47,7 +47,7 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
 static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
                                   jobq_slice error)
 {
-    const jobq_slice key = jobq__flow_failure_key(txn, flow);
+    const jobq_slice key = jobq__flow_first_failed_key(txn, flow);
 
     jobq__record_describe(jobq__txn_encoder(txn), job, (jobq__stored_result){.error = error});
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));

@@ -215,7 +215,7 @@ jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_encoded(txn);
 }
 
-jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow)
+jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow)
 {
     begin_data_key(txn, flow, DATA_FIRST_FAILURE);
     return jobq__txn_encoded(txn);

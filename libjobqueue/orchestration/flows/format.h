@@ -15,14 +15,8 @@
  *
  * A flow changes through events, such as "member 3 is done", which advance.c applies.
  *
- * Other terms:
- *
- * - The "creator" is the process that stores the flow. It stores a large one in several "chunks".
- * - A job can start child jobs and wait for them. The children are then the members of a flow, and
- *   the job is its "parent". If the parent stops waiting, it "withdraws" (cancels) the flow. If the
- *   parent is retried, it "reopens" the flow.
- * - An "erasure" is a request to delete all data that matches a filter, such as one user's.
- * - A slice is "absent" if its pointer is NULL.
+ * The "creator" is the process that stores a new flow. It stores a large one in several
+ * transactions ("chunks"). A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
@@ -40,11 +34,13 @@
 #define JOBQ__FIRST_ADDED_INDEX INT64_C(0x80000000)
 #define JOBQ__FIRST_CALLBACK_INDEX INT64_C(0xfffffff0)
 
+/* Generates a flow id, which contains the current time and a hash of the home queue's name. */
 void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE]);
 /* Returns the time at which the id was generated. */
 int64_t jobq__flow_id_time_ms(jobq_slice flow);
 /* Whether `queue` may be the flow's home. The id contains only a hash of that queue's name. */
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue);
+
 enum { JOBQ__MEMBER_ID_SIZE = 37 };
 /* Derives the job id of the member `index`, which runs in `queue`. */
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
@@ -58,6 +54,8 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 jobq_slice jobq__member_default_label(jobq__txn *txn, int64_t index);
 
 /* ---- keys of the key-value map --------------------------------------------------------------- */
+
+/* These functions only build keys, in the memory of the transaction. `flow` is a flow id. */
 
 /* The key of the summary. These keys sort from the newest flow to the oldest. */
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
@@ -73,27 +71,24 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
 
 /* All other keys of a flow start with this prefix. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
-/* The key of a jobq__node, which exists until the node's dependents have been notified. */
+/* The key of a member's or callback's node (see "nodes" below). */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* The key of the number of members that this one still waits for. A waiting member without this key
- * waits for one, as in a chain. */
-jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* A marker that exists while a job is dead. Its value is "c" if the summary counts the job in
- * `cancelled`, and otherwise empty. An absent `job_id` gives the common prefix of these keys. */
+/* A marker that exists while a job is dead (has failed for good or was cancelled). Its value is "c"
+ * if the summary counts the job in `cancelled`, and otherwise empty. An absent `job_id` gives the
+ * common prefix of these keys. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
-/* The key of the outcome of a child job that has failed (parent.h). */
+/* The key of a failed member's error, which is kept if a job waits for the flow (parent.h). */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* The keys under which the name, tags and arguments of the parent and of the first failed member
- * are kept, so that an erasure can find the flow. The values are encoded jobq__stored_result. */
-jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
-jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow);
+
+/* ---- the members' results -------------------------------------------------------------------- */
+
 /* The key of a member's result. If `custom_label` is absent, the default label of `index` is used.
  * The value is an encoded jobq__stored_result. For a member without a result, it is
  * JOBQ__RESULT_OF_SKIPPED or one of the strings below. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
                                    int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
-#define JOBQ__RESULT_OF_ERASED "erased"      /* stored before an erasure deletes the job */
+#define JOBQ__RESULT_OF_ERASED "erased"      /* the job is deleted with a person's data */
 #define JOBQ__RESULT_UNKNOWN "unknown"       /* the job is done, but its worker stored no result */
 #define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
 
@@ -102,10 +97,6 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice c
 /* `key` is from jobq__member_result_key. The result is absent if there is none. */
 jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key);
 void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result);
-
-/* Returns a member's number of unfinished dependencies, or 0 if the record is unreadable. */
-int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index);
-void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count);
 
 /* ---- the summary ----------------------------------------------------------------------------- */
 
@@ -118,19 +109,19 @@ typedef struct {
     jobq_slice id, name;
     jobq_slice alias;  /* the id that the application has chosen, or absent */
     jobq_slice queues; /* the queues of all members, each followed by a newline */
-    jobq_slice parent; /* the parent's job id (parent.h), or absent */
+    jobq_slice parent; /* the id of the job that waits for this flow, or absent */
     jobq__flow_failure failure;
     /* From here on, all fields are int64_t, because format.c stores them as an array. */
     int64_t kind, state; /* jobq_flow_kind, jobq_flow_state */
     /* Whether the member in `failure` is still failed. If that member is retried, this flag is
      * cleared but `failure` is kept, because the `catch` callback may not have read it yet. */
     int64_t has_failure;
-    int64_t cancels_on_failure;
-    int64_t keep_for_ms;  /* how long the finished flow is retained */
-    int64_t keep_dead_ms; /* how long cancelled members are retained */
-    int64_t cancels_hard; /* the cancellation also interrupts running members */
-    int64_t is_discarded; /* the flow ignores events: it was unreadable or is being erased */
-    int64_t is_sealed;    /* the creator will store no more members */
+    int64_t cancels_on_failure; /* the first failure cancels the flow */
+    int64_t keep_for_ms;        /* how long the finished flow is retained */
+    int64_t keep_dead_ms;       /* how long cancelled members are retained */
+    int64_t cancels_hard;       /* the cancellation also interrupts running members */
+    int64_t is_discarded;       /* the flow ignores events: it was unreadable or is being erased */
+    int64_t is_sealed;          /* the creator will store no more members */
 
     /* Numbers of jobs. The flow has created + added members in total. */
     int64_t created; /* members that the creator has stored */
@@ -139,28 +130,32 @@ typedef struct {
     int64_t done, failed;
     int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
     int64_t dead;           /* the members and callbacks that are dead jobs now */
-    int64_t notifying;      /* done members whose dependents have not all been notified */
+    int64_t notifying;      /* done members whose dependents are yet to be told (see "nodes") */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
 
     /* For each jobq_flow_callback_kind, the size of the callback's node, or 0 if there is none. */
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS];
-    int64_t triggered; /* bit (1 << kind) is set once that callback has been triggered */
+    int64_t triggered_callbacks; /* bit (1 << kind) is set once that callback has become due */
 
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
     int64_t changed_at_ms; /* when advance.c last stored the summary; 0 = never */
 
-    /* Only with a parent: */
-    int64_t is_withdrawn; /* the parent no longer waits for the members */
-    int64_t is_reported;  /* the parent has been given the members' results and errors */
-    int64_t result_bytes; /* the size of those results and errors so far */
-    int64_t generation;   /* how often the parent has reopened the flow */
-    int64_t retrying;     /* after a reopening: dead members that have yet to be retried */
-    int64_t cancelled;    /* dead jobs that someone other than the parent has cancelled */
+    /* The next five fields are for a "parent", a job that has started the members as its children
+     * and waits for them. If it stops waiting, it "withdraws" the flow, which cancels the members.
+     * If it is retried, it "reopens" the flow, which retries the dead members. */
+    int64_t is_withdrawn;  /* the parent no longer waits for the members */
+    int64_t is_reported;   /* the parent has been given the members' results and errors */
+    int64_t result_bytes;  /* the size of those results and errors so far */
+    int64_t generation;    /* how often the parent has reopened the flow */
+    int64_t dead_to_retry; /* after a reopening: dead members that have yet to be retried */
+
+    int64_t cancelled; /* those in `dead` that were cancelled, other than by a withdrawal */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
  * the transaction. */
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
+/* The same, for a `value` that the caller has already read from the map. */
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out);
 /* Whether the flow has a summary, be it readable or not. */
 bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
@@ -168,7 +163,7 @@ bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
 int jobq__flow_unreadable(jobq_slice flow);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 
-/* Adds a queue to `queues`, unless it is there. */
+/* Adds a queue to summary->queues, unless it is there. */
 void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue);
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
@@ -213,7 +208,9 @@ static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int6
 
 /* ---- aliases --------------------------------------------------------------------------------- */
 
-/* An alias is an id that the application has chosen for a flow. It maps to the generated id. */
+/* An alias is an id that the application has chosen for a flow, such as "import-42". These
+ * functions read and write its mapping to the generated id. The result of a read says whether the
+ * mapping is absent, readable or damaged. */
 jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out);
 void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow);
 /* Deletes the flow's alias, unless a later flow has it. */
@@ -235,13 +232,31 @@ typedef struct {
 typedef struct {
     int64_t index, bytes;
 } jobq__dependent;
-enum { JOBQ__DEPENDENT_SIZE = 16 };
+enum { JOBQ__DEPENDENT_SIZE = 16 }; /* the bytes of an encoded entry */
 
+/* Reads the node of the member or callback `index`. */
 jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* Deletes the key if the node is empty. */
+/* Stores the node, or deletes it if it has neither a job nor dependents. */
 void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node);
+/* These append an entry to, and read entry `i` from, a node's `dependents`. */
 void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent);
 jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i);
+
+/* The key of the number of unfinished ("unmet") dependencies of a waiting member. If the key does
+ * not exist, that number is 1, as in a chain. */
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* Returns a member's number of unfinished dependencies, or 0 if the record is unreadable. */
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count);
+
+/* ---- erasing a person's data ----------------------------------------------------------------- */
+
+/* An "erasure" deletes all data of the jobs that match a filter, such as user_id=42. A flow can
+ * hold such data after the job itself is gone. It therefore keeps the name, tags and arguments of
+ * its parent and of its first failed member under these two keys, as encoded
+ * jobq__stored_result. */
+jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
+jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow);
 
 /* A job as an erasure finds it in a flow's data: either the whole job from a node, or the name,
  * tags and arguments that are stored with a result. */
@@ -269,19 +284,28 @@ enum { JOBQ__OUTLINE_PAGE = 64, JOBQ__OUTLINE_DEPENDENCIES = 100 };
 
 /* The key of the page that has the entry of the member `index`. */
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* Appends an entry to the page in `out`. */
 void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry);
-/* The entry's slices are absent if it has not been stored. */
+/* Reads the entry of the member `index`. Its slices are absent if it has not been stored. */
 jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index);
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The types of events, with the fields of jobq__flow_event that each one uses. The order matters:
- * the home queue handles all types before PUSH, and a member's queue handles the others.
+/* A transaction can change only one queue, but a flow's members may run in several. Queues
+ * therefore send each other events. When a member in "mail" is done, an event tells the home queue,
+ * which may send a PUSH event with the next member to "reports".
  *
- * The types below 16 are the values of jobq_job_event, which say what has happened to a member.
- * `index`, `job_id` and `key` identify the member. `count` is the reason code of a dead job. `data`
- * is the result of a done job, and otherwise the job's queue. */
+ * All types share the fields of jobq__flow_event, and each gives them its own meaning.
+ *
+ * The types below 16 are not listed here. They are the values of jobq_job_event, such as "done" and
+ * "dead", and tell the home queue what has happened to a member:
+ *
+ *     index, job_id, key   the member's index, job id and label
+ *     count                for a dead job, the code of the reason
+ *     data                 for a done job, its result; otherwise the job's queue */
 enum {
+    /* For the home queue. These must come before PUSH, because the code compares types. */
+
     /* The creator has stored a chunk. `index` is the number of members so far, `count` is how many
      * the chunk has enqueued, and `data` lists the members' queues. */
     JOBQ__FLOW_EVENT_CHUNK = 16,
@@ -296,9 +320,11 @@ enum {
     /* Adds the encoded job in `data` as a member. */
     JOBQ__FLOW_EVENT_ADD,
 
+    /* For a member's queue: */
+
     /* Enqueues the encoded job in `data`. */
     JOBQ__FLOW_EVENT_PUSH,
-    /* Only makes the queue process its pending events. */
+    /* Has the queue's pending events processed, in case it has no worker that would do so. */
     JOBQ__FLOW_EVENT_POLL,
     /* Cancels the flow's jobs in the queue. cancel_members.c defines `data`. */
     JOBQ__FLOW_EVENT_CANCEL_MEMBERS

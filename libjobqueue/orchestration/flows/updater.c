@@ -118,11 +118,11 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
 {
     jobq__flow_summary *summary = &flow->summary;
     const bool has_callback = summary->callback_bytes[which] != 0;
-    const bool was_triggered = summary->triggered & (1 << which);
+    const bool was_triggered = summary->triggered_callbacks & (1 << which);
 
     if (!has_callback || was_triggered)
         return;
-    summary->triggered |= 1 << which;
+    summary->triggered_callbacks |= 1 << which;
     if (flow->withholds_callbacks) /* the flow's data was erased, so the callback never runs */
         return;
     summary->open_callbacks++;
@@ -137,10 +137,10 @@ void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
     /* If a job (the parent) has started the flow, that job may never run again. The flow must still
-     * finish, so it expects no more members (is_sealed) and no retries of dead ones (retrying). */
+     * finish, so it expects no more members (is_sealed) and no retries of dead ones. */
     if (flow->summary.parent.p)
         flow->summary.is_sealed = true;
-    flow->summary.retrying = 0;
+    flow->summary.dead_to_retry = 0;
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
 }
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces the pauses and limits of a queue, its groups, job names, tags and arguments. A job to
- * which one applies is "blocked" until it is "admitted", which makes it ready. Each round of the
- * coordinator (coordinator/round.h) admits as many jobs as a worker wants and the limits allow, and
- * lets groups take turns.
+ * Decides which waiting jobs may run under a queue's pauses, concurrency limits and rate limits.
  *
- * A round is one iteration of the coordinator, and reads the journal, the log of job events. A
- * group is a set of jobs that share limits, such as those of one customer.
+ * Suppose that each customer may run 2 jobs at once. The jobs of one customer form a "group". They
+ * are stored as "blocked", and workers cannot fetch them. This module "admits" two per group, which
+ * makes them ready, and a further one whenever one ends. Groups take turns. A limit can also cover
+ * the whole queue, or the jobs with a certain name, tag or argument.
+ *
+ * Workers do this work in "rounds" (coordinator/round.h). A round is a transaction that locks one
+ * queue and processes its recent events, such as the end of a job.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
@@ -14,20 +16,31 @@
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/limits/rules.h"
 
-/* Call this before the round locks the queue, so that the same read serves both. That read fills
- * `next_groups`, which must then be passed to jobq__limits_run. */
+/* ---- during a round -------------------------------------------------------------------------- */
+
+/* Requests the data that jobq__limits_run needs. Call this before the round locks the queue, so
+ * that the data arrives in the same round trip as the lock. `next_groups` then receives the groups
+ * that are next in turn. */
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups);
-/* Updates the groups from the round's journal entries, admits up to `demand` jobs, and sets
- * the queue's flags. It cannot postpone its writes, so it must run before the modules that
- * ask jobq__txn_has_room. */
+/* Applies the round's events to the groups, and admits up to round->demand jobs, the number that
+ * the worker wants. Notes in round->txn->flags whether work remains for another round.
+ * `next_groups` is from jobq__limits_prefetch.
+ *
+ * Call this before the round processes schedules and flows. They can leave work for later when the
+ * transaction grows too large, but this function cannot. */
 void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups);
 
-/* Makes the next round apply a changed limit to the jobs that are waiting. `group` is a group's
- * name, a prefix followed by "*", or empty for any other limit. */
+/* ---- when a limit changes -------------------------------------------------------------------- */
+
+/* Makes the next round apply a changed limit to the jobs that are waiting. `group` says whose limit
+ * it is: that of one group ("customer-7") or of many ("customer-*"). It is empty for a limit on
+ * anything else, such as the queue or a tag. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
-/* Call when a limit is set. Blocks the admitted jobs that it covers again, unless a worker has
- * fetched them. limit->subject is a NULL slice for the queue's own limit. Returns true if jobs may
- * remain, so that the caller should repeat this in another transaction. */
+/* Blocks the admitted jobs that a newly set limit covers, unless a worker has fetched them. If a
+ * limit is lowered from 10 to 2, the 10 jobs that are already ready would otherwise all start.
+ *
+ * Handles one page of jobs. Returns true if more may remain, so that the caller should repeat the
+ * call in another transaction. */
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
 
 #endif

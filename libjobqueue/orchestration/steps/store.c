@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads and saves the steps of a running job, for api/steps/. A step is a named part of a handler
- * whose outcome is stored, so that a later run of the job replays it instead of repeating it. It
- * may have an "undo", a function that compensates it.
+ * Loads and saves the steps of a running job, for api/steps/. A step is a named part of a handler,
+ * such as "charge", whose outcome is stored. A later run of the job replays that outcome instead of
+ * charging again. store.h has a longer example, and documents the exported functions.
  *
- * The records are attachments (key-value pairs that are stored with the job); see record.h.
+ * Each step has a record (record.h). It is an "attachment", a key-value pair that is stored with
+ * the job. So are "signals", the named values that an application sends to a waiting job, and the
+ * records of "undos", the functions that compensate steps, such as a refund.
  *
- * 1. jobq__steps_load reads all of them into a hash table when the run reaches its first step.
- * 2. jobq__steps_begin looks a step up by its name and "occurrence" (0 for the first step of that
- *    name in the run), and returns its stored outcome or a new RUNNING record.
- * 3. jobq__steps_write stores a record, provided that the worker still has the job's lease. A new
- *    outcome or checkpoint is "progress", which resets the job's tries and timeout.
+ * A run calls jobq__steps_load once, and then jobq__steps_begin and jobq__steps_write for each
+ * step. The sections of this file are:
  *
- * A "fence" is a number that increases with each delivery of the job, and so identifies a run.
+ *     the cache               this run's copy of the job's attachments
+ *     store calls             filling the cache, and retrying after temporary errors
+ *     writing a step          size limits, and what is stored along with a record
+ *     counters after a crash  correcting the job's count of tries
+ *     running functions       the timeout and retry settings while a step's code runs
+ *     failures                when a failed step is replayed, run again or undone
+ *     suspending the job      ending a run so that the job can wait in the queue
+ *     beginning a step        deciding whether to run or replay it
+ *     undos                   finding and beginning them
  *
- * Suppose that the step "charge" fails in run 3. Its record gets failed_in_fence = 3, and the
- * failure is "provisional": if the job dies and an operator retries it, "charge" runs again. If the
- * handler instead catches the failure and goes on to the step "send invoice", the field is cleared.
- * The failure is then "final": every later run replays it, and so takes the same path.
- *
- * An undo is "pending" while it may still have to run. A job is "suspended" when its run must end
- * so that it can wait in the queue: for a time, or until the "awaited" attachment is written. That
- * can be a "signal", a named value that is sent to the job.
+ * job->fence is the number of the current run. It increases with each delivery of the job.
  */
 #include "orchestration/steps/store.h"
 
@@ -35,33 +35,34 @@
 #include "util/hash.h"
 
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
-enum { RESERVE_BYTES = 65536 }; /* beyond the size limit; see check_size */
+enum { OVER_LIMIT_BYTES = 65536 }; /* allowed for records without a result; see check_size */
 /* Steps are ordered across runs by their position: fence * this + the step's number in its run. */
 enum { POSITIONS_PER_RUN = 1 << 20 };
-enum { LATE_UNDO_TRIES = 3 }; /* see jobq__steps_policy */
+enum { UNDO_FALLBACK_TRIES = 3 }; /* see jobq__steps_policy */
 
-/* The cache has two kinds of entries: attachments, and counters for each name of a step or signal.
- * The key of the latter is the name with its NUL, which is never the key of an attachment. */
+/* An entry is either an attachment, or the counters for one name of a step or signal. Names can
+ * repeat: a loop that runs the step "send" three times has its "occurrences" 0, 1 and 2. */
 typedef struct {
     jobq_slice key;
 
     /* For an attachment: */
     jobq_slice value;
-    size_t stored_size; /* differs from value.n after a checkpoint, which is not cached */
+    size_t stored_size; /* its size in the store, which may have a newer value (cache_record) */
 
     /* For a name: */
     int64_t occurrences;  /* the steps of this name that the run has begun */
     int64_t used_signals; /* the signals of this name that are known to be consumed */
 } cache_entry;
 
+/* The state of one run, job->steps. Its memory belongs to the job's arena. */
 struct jobq__steps {
     cache_entry **table; /* a hash table with linear probing, at most half full */
     size_t table_capacity, entry_count;
     jobq__begun_step **begun; /* this run's steps in order; a step's index is its `handle` */
     size_t begun_capacity, begun_count;
-    jobq__begun_step *failed;          /* the steps with provisional failures */
+    jobq__begun_step *failed;          /* failed steps that may run again; see "failures" */
     jobq__begun_step *running;         /* the steps whose functions are running */
-    jobq_counters initial_counters;    /* the job's, before this run made progress */
+    jobq_counters initial_counters;    /* the job's failures and crashes when the run began */
     bool has_ended_step;               /* this run has stored the end of a step, or a wait */
     bool may_have_unreached_undo;      /* false lets jobq__steps_find_unreached skip its search */
     int64_t job_timeout_ms;            /* saved, because a step overrides the one in job->policy */
@@ -69,7 +70,7 @@ struct jobq__steps {
     int64_t signal_count;              /* all signals that the job had at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
     int64_t last_call_ms;              /* how long that call took; 0 in a memory store */
-    jobq__step_key awaited;            /* the key that the last write awaited; empty if none */
+    jobq__step_key awaited;            /* the attachment that will wake the job; empty if none */
 };
 
 /* ---- the cache ------------------------------------------------------------------------------- */
@@ -161,6 +162,8 @@ static cache_entry *cache_attachment(jobq__arena *arena, struct jobq__steps *ste
     return item;
 }
 
+/* Returns the cache key of a name's counters. Including the NUL makes it differ from the key of
+ * every attachment. */
 static jobq_slice key_of_name(const char *name)
 {
     return jobq__slice(name, strlen(name) + 1);
@@ -235,6 +238,8 @@ static void sync_clock(struct jobq__steps *steps, const jobq__store *store, int6
     steps->last_call_ms = is_test_clock ? 0 : (steps->now_mono_us - sent_us) / 1000;
 }
 
+/* Makes one attempt at the call, which fails if the worker has lost the job. Sets *lease_ms_out to
+ * the duration of the worker's lease. */
 static int call_once(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call,
                      int64_t *lease_ms_out)
 {
@@ -319,6 +324,8 @@ int jobq__steps_read_signals(jobq_job *job)
     return read_attachments(job, job->steps);
 }
 
+/* ---- writing a step -------------------------------------------------------------------------- */
+
 /* Returns how many bytes an attachment now contributes to steps->stored_bytes. */
 static size_t counted_size(const struct jobq__steps *steps, jobq_slice key)
 {
@@ -343,7 +350,7 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
 
     /* If a step's result does not fit, its end must still be recorded, or it would run again. A
      * record without a value may therefore exceed the limit a little. */
-    if (total <= JOBQ__STEPS_MAX_BYTES + (has_value ? 0 : RESERVE_BYTES))
+    if (total <= JOBQ__STEPS_MAX_BYTES + (has_value ? 0 : OVER_LIMIT_BYTES))
         return 0;
     return jobq__error_set_subject(JOBQ_ELIMIT, step->name, strlen(step->name),
                                    "cannot store step \"%s\": the steps of job %s would have %zu "
@@ -351,7 +358,7 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
-/* Adds the step to steps->failed if it has a provisional failure. */
+/* Adds the step to steps->failed if it has a failure that is not final yet (see "failures"). */
 static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
     if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
@@ -366,9 +373,9 @@ static int64_t counted_runs(const jobq_counters *counters)
     return counters->failures + counters->crashes + counters->releases;
 }
 
-/* Updates the cache and `step` after its record was written. Of a RUNNING record, only the size is
- * kept, because this run never reads it and a step may write millions of checkpoints. Returns false
- * if out of memory. */
+/* Updates the cache and `step` after its record was written. A running step may save its position
+ * (a "checkpoint") millions of times, and this run never reads that back. Of a RUNNING record, only
+ * the size is therefore kept. Returns false if out of memory. */
 static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
                          jobq_slice encoded)
 {
@@ -388,8 +395,9 @@ static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state 
     return true;
 }
 
-/* Returns the attachment that says that this run has made progress, for
- * jobq__steps_correct_counters. Its value is the big-endian fence, in the caller's buffer. */
+/* A run makes "progress" when it stores a new outcome or checkpoint, which resets the job's tries
+ * and timeout. Returns the attachment that records this for jobq__steps_correct_counters. Its value
+ * is the number of this run, big-endian, in the caller's buffer. */
 static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENCE_SIZE])
 {
     for (int i = 0; i < FENCE_SIZE; i++)
@@ -397,9 +405,10 @@ static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENC
     return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY), jobq__slice(fence, FENCE_SIZE)};
 }
 
-/* Updates the cache after send_write, which puts the step's record first in call->writes. If the
- * awaited attachment exists already, as when a signal came before its wait, the store has returned
- * it, and write->awaited_value is set to it. */
+/* Updates the cache after send_write, which puts the step's record first in call->writes.
+ *
+ * A write can name an attachment for which the job is about to wait (`awaited`), such as a signal.
+ * If that exists already, the store has returned it, and write->awaited_value is set to it. */
 static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                        const jobq_attachments *call)
 {
@@ -421,14 +430,13 @@ static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *
     return 0;
 }
 
-/* Stores `write` atomically, and updates the cache. `encoded` is its record. `undo` is a further
- * attachment to store, unless its key is NULL. A write `is_repetition` if it stores a record
- * without a new outcome or checkpoint. */
+/* Stores `write` atomically, and updates the cache. `encoded` is write->record in its stored form.
+ * `undo` is a further attachment to store, unless its key is NULL. */
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                       jobq_slice encoded, jobq_kv undo)
 {
     struct jobq__steps *steps = job->steps;
-    const bool is_progress = write->record && !write->is_repetition;
+    const bool is_progress = write->record && !write->makes_no_progress;
     unsigned char fence[FENCE_SIZE];
     jobq_kv writes[4];
     jobq_attachments call = {.writes = writes, .awaited = write->awaited};
@@ -461,7 +469,8 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return cache_write(job, step, write, &call);
 }
 
-/* Like send_write, but also stores an empty record for the step's undo, which makes it pending. */
+/* Like send_write, but also stores an empty record for the step's undo. From then on, the undo is
+ * "pending": it may have to run. */
 static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                                 jobq_slice encoded)
 {
@@ -482,13 +491,13 @@ static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__ste
     return rc;
 }
 
-/* Encodes write->record. New failures get this run's fence, which makes them provisional. */
+/* Encodes write->record. A new failure is marked with the number of this run (see "failures"). */
 static void encode_record(const jobq_job *job, const jobq__step_write *write, jobq__buf *out)
 {
     jobq__step_record record = *write->record;
     const bool has_failures = jobq__step_has_failed(&record) || record.failures != 0;
 
-    if (!write->is_repetition)
+    if (!write->makes_no_progress)
         record.failed_in_fence = has_failures ? job->fence : 0;
     /* Once half of the space is used, stack traces are dropped to leave room for results. */
     if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2)
@@ -532,6 +541,7 @@ int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t coun
 
 /* ---- counters after a crash ------------------------------------------------------------------ */
 
+/* Whether the attachment is the record of a step or undo whose code has started but not ended. */
 static bool is_started_function(jobq_kv item)
 {
     const char key_type = type_of_key(item.key);
@@ -620,7 +630,7 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, b
     if (is_undo && policy.retry_until_at_ms) {
         policy.retry_until_at_ms = 0;
         if (policy.tries == 0)
-            policy.tries = LATE_UNDO_TRIES;
+            policy.tries = UNDO_FALLBACK_TRIES;
     }
     return policy;
 }
@@ -652,7 +662,7 @@ static void apply_running_steps_to_job(jobq_job *job)
 {
     const jobq__begun_step *shortest = find_shortest_timeout(job->steps->running);
 
-    job->running_step = shortest ? shortest->where : NULL;
+    job->running_step = shortest ? shortest->where : NULL; /* `step "name"`, for messages */
     job->unstored_step = first_unstored(job->steps->running);
     job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
     job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
@@ -691,8 +701,15 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
     return was_cut_short && !job->steps->has_ended_step;
 }
 
-/* ---- failures and suspensions ---------------------------------------------------------------- */
+/* ---- failures -------------------------------------------------------------------------------- */
 
+/* Suppose that the step "charge" fails in run 3. Its record gets failed_in_fence = 3, and the
+ * failure is "provisional": if the job dies and an operator retries it, "charge" runs again.
+ *
+ * If the handler instead catches the failure and goes on to the step "send invoice", the field is
+ * set to 0. The failure is then "final": every later run replays it, and so takes the same path. */
+
+/* Returns another attachment that belongs to the step, such as its undo, or a NULL slice. */
 static jobq_slice step_attachment(const jobq_job *job, char key_type, const jobq__begun_step *step)
 {
     jobq__step_key key;
@@ -700,7 +717,8 @@ static jobq_slice step_attachment(const jobq_job *job, char key_type, const jobq
     return jobq__steps_get(job, jobq__step_key_make(&key, key_type, step->name, step->occurrence));
 }
 
-/* Returns 1 for a failed function whose undo is pending, 0 or an error code. */
+/* Returns 1 if the step's function has failed and its undo is pending, 0 if not, or an error
+ * code. */
 static int needs_undo(jobq_job *job, const jobq__begun_step *step)
 {
     const bool is_failed_function =
@@ -724,7 +742,7 @@ static int needs_undo(jobq_job *job, const jobq__begun_step *step)
  * the step had no effect, so if it has an undo, the job is suspended to run that first. */
 static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
 {
-    jobq__step_write write = {.record = &step->record, .is_repetition = true};
+    jobq__step_write write = {.record = &step->record, .makes_no_progress = true};
     int rc, must_undo;
 
     step->record.failed_in_fence = 0;
@@ -794,6 +812,10 @@ static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
     record->error_class = record->error_message = NULL;
 }
 
+/* ---- suspending the job ---------------------------------------------------------------------- */
+
+/* A suspended job ends its run and waits in the queue. It runs again when its awaited attachment is
+ * written, or at `due_at_ms` at the latest (0 = no limit). */
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
 {
     step_out->state = JOBQ_STEP_SUSPENDED;
@@ -896,6 +918,8 @@ static int register_undo(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
+/* Called when the handler reaches a step. step_out->state tells the caller to run the step
+ * (RUNNING), run its undo (UNDO), end the run (SUSPENDED), or else replay the stored outcome. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out)
 {
@@ -935,7 +959,9 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
 
 /* ---- undos ----------------------------------------------------------------------------------- */
 
-/* Begins a step only to read its record, for a job that is being undone. */
+/* The handler passes each undo along with its step. To undo a job, the handler therefore runs
+ * again, without executing any step. Such a run begins its steps with this function, which only
+ * reads their records. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out)
 {

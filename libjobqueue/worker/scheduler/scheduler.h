@@ -1,43 +1,54 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler tracks reserved jobs and makes the store calls for them. It runs in the dispatcher
- * (the process that fetches jobs for a pool of children), or in an inline worker (one without
- * children). Both run a loop that updates the input of policy.c, lets it select the actions, and
- * executes them.
+ * The scheduler is the part of a worker that talks to the store: it fetches jobs, tracks them while
+ * they run, and acknowledges them. (Cron schedules are in orchestration/schedules/.)
  *
- * The modules have no circular dependencies. Roughly from top to bottom:
+ * In a worker with child processes, it runs in the "dispatcher", the process that hands jobs to the
+ * children. A worker without children runs it itself. Both use this loop:
  *
- * - store calls: exchange, heartbeat, maintenance, reconcile
- * - from a fetched job to its acknowledgement: accept, assign, progress, settlement
- * - features with their own state: backlogs, control, coordination, failure_hooks, long_wait,
- *   outage, weights, write_ahead
- * - helpers for the above: active, demand, encode, event_queue, report, resolve
- * - data: job_table, peers, inflight, children, state
- * - pure functions: policy, prefetch
+ * 1. jobq__scheduler_update_input describes the current state in scheduler->input.
+ * 2. jobq__policy_decide_actions (policy.h) turns that into actions, such as "send a heartbeat" or
+ *    "fetch 5 jobs".
+ * 3. jobq__scheduler_execute performs the actions.
+ * 4. jobq__scheduler_wait_store sleeps if there is nothing to do.
+ *
+ * To follow a job through this directory, read exchange.h (it is fetched), accept.h (checked),
+ * assign.h (given to a child) and settlement.h (acknowledged). All modules share state.h, and have
+ * no circular dependencies.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SCHEDULER_H
 #define JOBQ_WORKER_SCHEDULER_SCHEDULER_H
 
 #include "worker/scheduler/state.h"
 
-/* Creates a scheduler that can hold n jobs. It borrows the n `deliveries`, in which it keeps the
- * state of each job that must survive a crash of the dispatcher. Returns 0 or an error code. */
+/* ---- starting and stopping ------------------------------------------------------------------- */
+
+/* Creates a scheduler that can hold n jobs. `deliveries` is an array of n entries, in which the
+ * scheduler records the state of each job. The caller provides it, so that it can be in shared
+ * memory and survive a crash of the dispatcher. Returns 0 or an error code. */
 int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t n,
                         jobq__scheduler **scheduler_out);
+/* Whether the worker has registered itself in the store, and its last store call succeeded. */
+bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler);
+/* Removes the worker from the store's list of live workers. With `flush_metrics`, it first stores
+ * the metrics that are still in memory. Does nothing unless the scheduler is connected. */
+void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics);
 void jobq__scheduler_free(jobq__scheduler *scheduler);
-/* Updates the policy input that is common to inline and pool mode. */
+
+/* ---- the loop -------------------------------------------------------------------------------- */
+
+/* Updates scheduler->input, except for the fields that depend on whether the worker has children.
+ * The caller sets those. */
 void jobq__scheduler_update_input(jobq__scheduler *scheduler);
-/* Executes the actions, except for waiting. The caller first revokes assigned jobs if
- * actions->requeue is set. The fetch includes at most `want_rescued` jobs that were rescued from a
- * dead worker. */
+/* Performs the actions, except for waiting. Of the jobs that it fetches, at most `want_rescued` are
+ * ones that were recovered from a dead worker.
+ *
+ * actions->requeue returns the unstarted jobs to the store, for example at shutdown. A dispatcher
+ * must take them back from its children before this call. */
 void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued);
-/* Waits until the store reports a job or a pause, restart or cancel request, or wake_fd is
- * readable. */
+/* Waits at most timeout_ms for one of these: a job is ready; a request to pause, restart or cancel
+ * has been stored; or wake_fd is readable. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd);
-/* Whether the worker is registered and its last store call succeeded. */
-bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler);
-/* Removes the worker's record from the store, unless there is an outage. */
-void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics);
 
 #endif

@@ -15,7 +15,10 @@
 -- Names in braces are constants and SQL fragments that the build inserts. The seemingly redundant
 -- `key_state <> {KEY_RELEASED}` lets SQLite use the partial index on the unique key.
 
--- A view rather than a row, so that it survives truncation and schema-only dumps.
+-- ---- views for reading --------------------------------------------------------------------------
+
+-- The version of the schema. It is a view rather than a row, so that it survives truncation and
+-- schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
 CREATE VIEW jobqueue_schema_version AS
 SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_version;
@@ -29,11 +32,12 @@ SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
 -- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
 -- out.
 --
--- - A job with a group, such as a customer, is blocked until its limits "admit" it.
--- - `rank` is the sort key. Each priority has two ranks: the even one for admitted jobs, which go
---   first, and the odd one for all others.
--- - `fence` counts deliveries too, but is never reset. Both are stored without the current
---   reservation, which is added here.
+-- - A group is a set of jobs that share limits, such as one customer's. Such a job is blocked until
+--   the limits "admit" it, which sets a bit in `admission`.
+-- - `rank` is the sort key: 2 * (TOP_PRIORITY - priority), plus 1 unless the job has been admitted.
+--   Admitted jobs thus go first within their priority.
+-- - `deliveries` counts how often workers have fetched the job. `fence` does too, but a manual
+--   retry does not reset it. Both are stored without the current reservation, which is added here.
 DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
 SELECT j.id, q.name AS queue, j.name,
@@ -91,16 +95,19 @@ SELECT q.id AS queue,
        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED}) AS size
 FROM jobqueue_queue q;
 
--- SQLite has no stored procedures. To push a job in its own transaction, the application inserts
--- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
--- unique key, and 0 to keep it.
+-- ---- pushing a job ------------------------------------------------------------------------------
+
+-- To push a job in its own transaction, the application inserts a row into this view. It then reads
+-- the outcome from the columns job_id and result of the table jobqueue_push_result.
 --
--- is_deferred exists for parity with PostgreSQL and MySQL. To avoid locks, they apply some pushes
--- only after the commit, and so cannot report the outcome. SQLite applies such a push at once, but
--- likewise ignores the capacity and always reports 'stored'.
---
--- `journaled` marks a job of a flow (a chain, batch or graph). `tracked` and dedup_ms are the push
--- options `track` and `idempotent_for`, which are only stored here.
+-- The view has no rows, and only declares the arguments. The less obvious ones are:
+-- - delay_ms, at_ms: the job is due at at_ms or, if that is 0, after delay_ms.
+-- - on_duplicate: if another job owns unique_key, 1 replaces that job and 0 keeps it.
+-- - max_wait_ms: for how long repeated replacements may postpone a job; 0 = without limit.
+-- - journaled: the job belongs to a "flow" (a chain, batch or graph), which must learn how it ends.
+-- - tracked, dedup_ms: the push options `track` and `idempotent_for`, which are only stored here.
+-- - is_deferred: ignore the queue's capacity, and always report 'stored'. This imitates PostgreSQL
+--   and MySQL, which apply some pushes only after the commit, and so cannot know their outcome.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
@@ -108,28 +115,46 @@ SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms,
     tracked, dedup_ms
 FROM jobqueue_job WHERE 0;
 
--- A trigger has neither variables nor IF. The single row of jobqueue_push_result serves as the
--- variables, and each statement has a WHERE clause that matches only in the case that it handles:
+-- Performs the push. A trigger has neither variables nor IF, so the columns of the single row of
+-- jobqueue_push_result serve as variables. Read
 --
--- 1. Delete an expired job that has the same id, with its errors, history, result and attachments
---    (saved steps). The variable `seq` is that job for now. Create the queue if necessary.
--- 2. Decide on the result. Without a unique key it is 'stored', 'duplicate' or 'full'. If job A
---    owns the key, the push of job B gives:
+--     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
+--
+-- as "if the result is 'replaced', do this to the job `seq`". An ordinary push has the result
+-- 'stored', and only adds a row to jobqueue_job (step 4) and to jobqueue_ready (step 5).
+--
+-- 1. Delete. A finished job with the same id may still be stored although its retention has ended.
+--    Delete it with its errors, history, result and attachments (saved intermediate results). Then
+--    create the queue if necessary.
+--
+-- 2. Decide. The result is 'duplicate' if the id exists, 'full' if the queue has no room, and
+--    normally 'stored'. If job A owns the unique key of the pushed job B, it is instead:
+--
 --      on_duplicate is 0                'conflict'   B is dropped
 --      A has not started                'replaced'   B overwrites A
 --      A has started                    'successor'  B waits for A to release the key
 --      A already has the successor S    'replaced'   B overwrites S
---    A has started, and the join `started` finds a row, if A is reserved or has attachments.
--- 3. For 'replaced', remove the old job from the table of its state and overwrite it. In
---    jobqueue_blocked, a job that goes ahead of its group is stored with its rank minus RANKS.
--- 4. For 'stored' and 'successor', insert the job, and decrement the queue's free capacity
---    (`remaining`). For 'stored', the variable `seq` then becomes the new job.
--- 5. Add the job `seq` to the table of delayed or ready jobs or, if it is due and has a group, of
---    blocked jobs.
 --
--- The inserts into jobqueue_journal inform the coordinator, the background work that advances flows
--- and applies limits. Step 1 reports that a flow has lost a dead job. Step 3 reports that the old
--- job no longer counts against a limit.
+--    In the query, `owner` is A and `successor` is S. `started` is A again if A has started, that
+--    is, if it is reserved or has attachments.
+--
+-- 3. Replace, for 'replaced'. Remove the old job from the table of its state, and overwrite its row
+--    in jobqueue_job. jobqueue_blocked is searched under two ranks, because a job that was put at
+--    the front of its group is stored there with its rank minus RANKS.
+--
+-- 4. Store, for 'stored' and 'successor'. Insert the job, and decrement the queue's free capacity
+--    (`remaining`).
+--
+-- 5. Schedule. Add the job to jobqueue_delayed if it is not due yet, or else to jobqueue_blocked if
+--    it has a group, or else to jobqueue_ready. Blocked jobs are sorted by time. If one was blocked
+--    at 10:05 and the clock was then set back to 10:00, the new job also gets 10:05.
+--
+-- The variable `seq` is the expired job in step 1, the old job in step 3, and the pushed job in
+-- step 5.
+--
+-- jobqueue_journal is the event log of the "coordinator", the background work that advances flows
+-- and applies limits. Step 1 tells it that a flow has lost a dead job, and step 3 that the old job
+-- no longer counts against a limit.
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
 BEGIN
     -- Delete a job with the same id if its retention has expired.
@@ -280,15 +305,25 @@ BEGIN
     UPDATE jobqueue_push_result SET job_id = new.id, result = 'stored' WHERE new.is_deferred;
 END;
 
--- Inserting into this view completes a reserved job in the application's transaction. A lease token
--- identifies one reservation by the job's primary key (seq) and a random number (nonce). The done
--- job is kept for keep_ms, or deleted at once if that is 0. With `tombstone`, it is kept without
--- its body, only to detect a repeated push of its id.
+-- ---- completing a job ---------------------------------------------------------------------------
+
+-- A handler inserts a row into this view to complete its job in the same transaction as its own
+-- writes. The arguments are:
+-- - seq, nonce: the job's primary key, and the random number that identifies its reservation.
+-- - keep_ms: how long the done job is retained; 0 deletes it at once.
+-- - result, history: the handler's result and the history entry of this attempt, or NULL.
+-- - tombstone: retain the job without its body and attachments, only to detect a repeated push of
+--   its id.
 DROP VIEW IF EXISTS jobqueue_done;
 CREATE VIEW jobqueue_done AS
 SELECT seq, nonce, 0 AS keep_ms, NULL AS result, NULL AS history, 0 AS tombstone
 FROM jobqueue_reserved WHERE 0;
 
+-- Ends the reservation, or fails if the worker has lost it. Then retains or deletes the job.
+--
+-- A job with admission <> 0 has counted against a limit (it has a "slot"), so its end may let
+-- another job run. If a job waits for this one's unique key, either UPDATE of jobqueue_job passes
+-- the key on, through the trigger jobqueue_key_released in schema.sql.
 CREATE TRIGGER jobqueue_done_insert INSTEAD OF INSERT ON jobqueue_done
 BEGIN
     SELECT RAISE(ABORT, 'jobqueue: the lease of the job is lost')

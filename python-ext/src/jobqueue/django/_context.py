@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="name-defined", allow-subclassing-any
-"""The first argument of a Django task that has takes_context=True."""
+"""The first argument of a Django task that has takes_context=True.
+
+Django's task API is either django.tasks or its backport django_tasks. `packages` lists those that
+are installed, and `tasks` is the one that jobqueue uses.
+"""
 from __future__ import annotations
 
 from dataclasses import dataclass
@@ -12,12 +16,15 @@ from ._immediate import job_of
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskContext(tasks.TaskContext):
-    """Django's TaskContext with the running Job, for durable steps: context.job.step(...)."""
+    """Django's TaskContext with jobqueue's running Job.
+
+    A task can thus call context.job.step(...), which stores a result so that a retry can reuse it.
+    """
 
     job: Job
 
 
-# Django's immediate backend always creates Django's own TaskContext. This property makes
-# context.job work there too, with an imitation of a Job.
+# Django's immediate backend runs a task without a worker, as in tests, and always creates Django's
+# own TaskContext. This property makes context.job work there too: job_of() imitates a Job.
 for _package in packages:
     _package.TaskContext.job = property(job_of)

@@ -1,27 +1,29 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds and lists jobs. A job that is due or whose lease has expired counts as ready, even before
--- maintenance has moved it.
+-- Finds and lists jobs, for the dashboard and commands. A job that is due, or whose worker's lease
+-- has expired, is listed as ready even before periodic maintenance has made it so.
 --
 -- A listing takes two steps: list_jobs() or list_blocked() finds the sort keys of the next page in
 -- an index, and job_info() reads those jobs. The functions are STABLE, so all calls in one
 -- statement share its snapshot.
 --
--- A sort key has three parts and always ascends. `rank` encodes the priority, and `seq` is the
--- job's primary key:
+-- Listings use keyset pagination: the "cursor" is the sort key of the previous page's last job. So
+-- that one cursor fits all states, a sort key is always (rank, time, seq), in ascending order.
+-- `rank` encodes the priority, the highest first, and `seq` is the job's primary key:
 -- - ready: (rank, available_at, seq)
 -- - blocked, that is, waiting for a limit: (place, available_at, seq), where `place` is the rank,
---   or is negative if the job was put at the front of its group
+--   or is negative if the job was put ahead of the others
 -- - delayed: (0, available_at, seq)
--- - dead: (0, -died_at, -seq), which puts the newest first
+-- - dead, that is, permanently failed: (0, -died_at, -seq), which puts the newest first
 -- - all others: (0, 0, seq)
 --
--- Besides its row in `job`, an unfinished job has a row in one of the tables ready, rescued,
--- delayed, blocked and reserved. A successor is a job that waits in `delayed` for another job, its
--- predecessor, to release a unique key.
+-- Every job has a row in the table `job`. An unfinished ({LIVE}) job also has one in the table of
+-- its state: ready, rescued (taken back from a dead worker), delayed, blocked or reserved.
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- `@.` stands for the schema, and ENTRY_POINT sets the search path and planner options. The other
+-- names in braces are constants and SQL fragments. See ../queries/common.sql.
+
+-- ---- reading jobs -------------------------------------------------------------------------------
 
 -- Returns the primary key of a job, or NULL if there is no such job. queue_name is NULL for any
 -- queue.
@@ -75,11 +77,11 @@ BEGIN
         CASE WHEN NOT (omits_large AND j.state = {DONE} AND length(d.result) > {LARGE_BYTES})
             THEN d.result END,
         j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
-        -- unique_role: NULL if the job has already released its key.
+        -- unique_role: the job owns its key, waits for it (a successor), or has released it (NULL).
         CASE WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR} END,
-        -- goes_first is true for a blocked job with a negative place.
+        -- goes_first: a blocked job was put ahead of the others, so its sort key is negative.
         k.rank < 0, j.has_attachments, j.awaited, j.seq,
         -- omitted_bytes
         CASE WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body) END,
@@ -97,9 +99,13 @@ BEGIN
     ) w ON true;
 END $$;
 
--- Returns the distinct reason codes of dead jobs that match the filter, with one index lookup per
--- code. The filter is a code, 0 for all, or REASON_ANY_FAILURE for all but cancellation. A listing
--- reads each reason separately, so that the jobs of other reasons cost nothing.
+-- ---- finding the sort keys of a page ------------------------------------------------------------
+
+-- Returns the distinct reasons for which jobs have died, such as the code for "timed out". Dead
+-- jobs are indexed by reason and then by time, so list_jobs() reads each reason's newest jobs and
+-- merges them. Unlike SELECT DISTINCT, the loop needs only one index lookup per reason.
+--
+-- reason_filter is one code, 0 for all, or REASON_ANY_FAILURE for all but cancellation.
 CREATE OR REPLACE FUNCTION @.dead_reasons(reason_filter bigint) RETURNS SETOF smallint
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 DECLARE
@@ -131,9 +137,9 @@ CREATE OR REPLACE FUNCTION @.list_jobs(
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    -- Dead jobs are listed newest first, and -after_time is the time of death at the cursor. To
-    -- skip the jobs younger than min_age, move the cursor to just before those that died at now_ms
-    -- - min_age.
+    -- Apply min_age by advancing the cursor past the jobs that died too recently. At 12:00 with a
+    -- min_age of one hour, the page must start at 11:00 or earlier. The sort keys of dead jobs are
+    -- negated, so -after_time is the time of death at the cursor.
     IF wanted_state = {DEAD} AND min_age > 0 AND -after_time > now_ms - min_age THEN
         after_time := -(now_ms - min_age + 1);
         after_seq := 0;
@@ -174,9 +180,9 @@ BEGIN
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
         ORDER BY 1, 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
-        -- Merge the successors, which stay delayed when they are due, with the jobs that are not
-        -- due yet. The primary key leads straight to the successors, so `|| ''` keeps the planner
-        -- from using the index on the queue instead.
+        -- The first branch finds jobs that are due, but stay delayed because they wait for another
+        -- job's unique key (is_successor). The primary key leads straight to them, so `|| ''` keeps
+        -- the planner from using the index on the queue. The second finds the jobs not yet due.
         RETURN QUERY (SELECT 0, e.due, e.seq FROM @.delayed e
             WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
                 AND e.queue || '' = queue_name
