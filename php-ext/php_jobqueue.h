@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal declarations of the PHP extension. classes/ implements the PHP classes, codec/ converts
- * between PHP values and the library's types, and worker/ runs user code for the worker. "The
- * library" is libjobqueue. These terms recur:
+ * Internal declarations of the PHP extension, which wraps libjobqueue ("the library"). In order:
  *
- *     message  a job that is about to be pushed
- *     attempt  one execution of a job. To settle the job is to store the attempt's outcome.
- *     dead     failed permanently. The handler's failure hook, such as failed(), then runs.
- *     flow     a chain, batch or graph of jobs, which are its members
- *     view     the result of Queue::using(), which pushes through the application's connection
- *     step     a part of a handler whose result is stored (Job::step()). It can suspend the job
- *              until later, and can have an undo, which reverses it if the job fails.
- *     child    a process that the worker's master starts to run jobs. An inline worker has none.
+ * 1. Global state, the extension's classes, and the C structs behind Queue, Worker and Job.
+ * 2. Helpers for PHP values and for those objects, and for errors and options.
+ * 3. classes/: pushing jobs, and converting job objects to payloads and back.
+ * 4. codec/: converting between PHP values and the library's types.
+ * 5. worker/: running the application's code for the worker.
  *
  * All files use these parts of PHP's C interface:
  *
@@ -47,11 +42,15 @@ extern zend_module_entry jobqueue_module_entry;
 ZEND_TSRMLS_CACHE_EXTERN()
 #endif
 
+/* ---- common types and global state ----------------------------------------------------------- */
+
 enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not specify */
 
+/* One execution of a job. The struct is defined with worker/attempt.c below. */
 typedef struct php_jobq_attempt php_jobq_attempt;
 
-/* The path to a value in a payload: a linked list on the stack, formatted only for errors. */
+/* The keys that lead to a value in a nested payload, so that an error can say which value is wrong.
+ * It is a linked list on the stack, from the value up to the root. */
 typedef struct php_jobq_path {
     const struct php_jobq_path *parent;
     zend_string *key; /* NULL if `index` applies; at the top, NULL means "payload" */
@@ -75,21 +74,26 @@ jobq_connection_cache *connections; /* persistent connections; outlives the requ
 bool worker_running;                /* only one worker may run per process */
 bool dsn_is_from_command;           /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
+
 /* These three are set only in an application's tests, by QueueInternals::replaceAll(). */
-zval test_queue;          /* the Queue that replaces all others */
-zval run_test_jobs;       /* the closure that runs the jobs of test_queue */
-zval test_transactions;   /* the object that imitates database transactions for test_queue */
+zval test_queue;        /* the Queue that replaces all others */
+zval run_test_jobs;     /* the closure that runs the jobs of test_queue */
+zval test_transactions; /* the object that imitates database transactions for test_queue */
+
 zend_string *secret_keys; /* the argument of Secret::useKeys() */
 uint32_t files_reported;  /* included files already reported to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 #define JQG(v) ZEND_MODULE_GLOBALS_ACCESSOR(jobqueue, v)
 
-/* ---- classes --------------------------------------------------------------------------------- */
+/* ---- class registration ---------------------------------------------------------------------- */
 
+/* The classes that several files use. For example, php_jobq_ce_job_info is JobQueue\JobInfo. */
 extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_job,
     *php_jobq_ce_job_info, *php_jobq_ce_stats, *php_jobq_ce_bigint, *php_jobq_ce_bytes,
     *php_jobq_ce_state, *php_jobq_ce_flow_info, *php_jobq_ce_secret;
+
+/* The exception classes and their interfaces. */
 extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
@@ -100,31 +104,30 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret,
     *php_jobq_ce_step_exception, *php_jobq_ce_job_undone, *php_jobq_ce_undo_failed;
 
+/* Each of these declares one or more classes to PHP when the extension is loaded. */
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
 void php_jobq_register_worker(void);
-void php_jobq_register_next(void);
+void php_jobq_register_next(void); /* a middleware's $next */
 void php_jobq_register_job(void);
 void php_jobq_register_step(void);
 void php_jobq_register_event(void);
-void php_jobq_register_value_types(void);
+void php_jobq_register_value_types(void); /* BigInt, Bytes and the like */
 void php_jobq_register_secret(void);
-void php_jobq_register_as_job(void);
-void php_jobq_register_as_job_types(void);
-void php_jobq_secret_keys_replace(zend_string *keys); /* NULL selects $JOBQUEUE_KEYS */
-/* Initializes a StepFailed from a FAILED step and its decoded error code. */
-void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
-                               zval *code);
-/* Initializes an UncommittedTransaction, the exception for a transaction left open on
- * `connection`. */
-void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
-zend_string *php_jobq_uncommitted_message(const zend_string *connection);
+void php_jobq_register_as_job(void);       /* the attribute #[AsJob] */
+void php_jobq_register_as_job_types(void); /* PayloadValue and #[ArrayOf] */
 
+/* ---- the structs behind Queue, Worker and Job ------------------------------------------------ */
+
+/* Each starts with the library's object, and ends with the PHP object, `std`. */
+
+/* A JobQueue\Queue. $queue->using($pdo) returns a second Queue, a "view", which pushes through the
+ * application's database connection and thus inside its transaction. */
 typedef struct php_jobq_queue {
     jobq_queue *queue;
     struct php_jobq_queue *next;  /* in the list JQG(queues) */
     struct php_jobq_queue **link; /* the pointer in that list that points to this object */
-    jobq_message *message;        /* reused by every push */
+    jobq_message *message;        /* the job that is being pushed; reused by every push */
     zval listeners;               /* event name -> list of callables, or undefined */
 
     /* From QueueInternals::setEraser(), or undefined. When jobs are erased, for example all of one
@@ -145,46 +148,63 @@ typedef struct php_jobq_queue {
     zend_object std;
 } php_jobq_queue;
 
+/* A handler that is registered with a Worker. Its "failure hook", such as failed(), runs once a job
+ * is "dead", that is, has failed permanently. */
 typedef struct {
     zval callable;               /* a callable, or the name of a class or container service */
     zval failed;                 /* the failure hook, or undefined */
     zend_class_entry *job_class; /* the #[AsJob] class that handles its own jobs, or NULL */
 } php_jobq_handler;
 
+/* A JobQueue\Worker. Its "master" process starts "children" to run the jobs. An "inline" worker has
+ * no children and runs the jobs itself. */
 typedef struct {
     jobq_worker *worker;
-    zval queue;                 /* the Queue object: outlives the worker */
+    zval queue; /* the Queue object: outlives the worker */
+
+    /* What the application has registered. */
     php_jobq_handler *handlers; /* same indexes as in the library */
     uint32_t handler_count;
     zval resolver; /* finds handlers and services by name, as a container does */
     zval middleware, listeners;
-    zval pools;           /* the options of each pool of processes, or undefined */
+    zval pools; /* the options of each pool of processes, or undefined */
+
+    /* Where the worker's log goes. */
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
     zval output_callable; /* the output callable of the current run */
     bool output_muted;    /* output_callable must no longer be called */
     bool output_fatal;    /* output_callable had a fatal error, so the process must end */
-    int exit_status;      /* status that user code passed to exit() in inline mode */
-    bool child;           /* this process is a child of the master */
+
+    /* The state of this process. */
+    int exit_status;            /* status that user code passed to exit() in inline mode */
+    bool child;                 /* this process is a child of the master */
     uint32_t started_listeners; /* how many listeners of child.started have succeeded */
     bool runs_jobs;             /* this process is a child, or is in an inline run */
     struct php_jobq_connection *connections; /* from addConnection(); see worker/transaction.c */
     zend_object std;
 } php_jobq_worker;
 
-/* A HANDLER job is settled by the worker after its handler ends. A RESERVED job comes from
- * Queue::reserve() and is settled immediately by its methods. An EVENT job is read-only. */
+/* Where a Job object comes from. That decides who "settles" the job, that is, stores its outcome:
+ *
+ *     HANDLER   passed to a handler; the worker settles it after the handler ends
+ *     RESERVED  returned by Queue::reserve(); its own methods settle it immediately
+ *     EVENT     part of an event; read-only */
 enum { PHP_JOBQ_HANDLER, PHP_JOBQ_RESERVED, PHP_JOBQ_EVENT };
 
+/* A JobQueue\Job. */
 typedef struct {
     jobq_job *job;       /* NULL once it has ended */
     int kind;            /* one of the constants above */
     bool is_outcome_set; /* by release(), fail() or delete(), or because the handler has ended */
     bool lost;           /* RESERVED: the lease was lost */
     jobq_outcome outcome;
-    int64_t delay_ms;
-    zval on_interrupt;        /* a framework's callback for interrupts, or undefined */
-    zval defers;              /* the cleanups from Job::defer(), or undefined */
-    zval queue;               /* RESERVED: the Queue object it came from */
+    int64_t delay_ms;  /* before the job runs again, or PHP_JOBQ_NO_DELAY */
+    zval on_interrupt; /* a framework's callback for interrupts, or undefined */
+    zval defers;       /* the cleanups from Job::defer(), or undefined */
+    zval queue;        /* RESERVED: the Queue object it came from */
+
+    /* A "step" is a part of a handler whose result is stored (Job::step()). It can suspend the job
+     * until later, and can have an "undo", which reverses it if the job fails. */
     zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
     zval step_guard;          /* a framework's callback that may refuse a step, or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
@@ -195,13 +215,16 @@ typedef struct {
     zend_object std;
 } php_jobq_job;
 
+/* ---- helpers for PHP objects and values ------------------------------------------------------ */
+
 /* Returns the C struct in which a PHP object is embedded as `std`. */
 #define PHP_JOBQ_FROM(type, object) ((type *)((char *)(object)-offsetof(type, std)))
 #define php_jobq_queue_from(object) PHP_JOBQ_FROM(php_jobq_queue, object)
 #define php_jobq_worker_from(object) PHP_JOBQ_FROM(php_jobq_worker, object)
 #define php_jobq_job_from(object) PHP_JOBQ_FROM(php_jobq_job, object)
 
-/* Sets up the handlers of a class that has a native part and cannot be cloned. */
+/* Sets up PHP's table of object callbacks (unrelated to job handlers) for a class that has a C
+ * struct and cannot be cloned. `offset` is that of `std` in the struct. */
 static inline void php_jobq_handlers_init(zend_object_handlers *handlers, int offset,
                                           zend_object_free_obj_t free_obj,
                                           zend_object_get_gc_t get_gc)
@@ -268,6 +291,8 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
+/* ---- Queue and Worker objects ---------------------------------------------------------------- */
+
 /* Returns the C struct on which a method of the Queue `object` acts. This is normally the object's
  * own. A view yields its parent, and during a test every Queue yields JQG(test_queue). Throws and
  * returns NULL if the constructor was not called. */
@@ -281,7 +306,18 @@ static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
 {
     return Z_ISUNDEF(queue->parent) ? queue : php_jobq_queue_from(Z_OBJ(queue->parent));
 }
-php_jobq_worker *php_jobq_worker_get(zval *object); /* NULL after throwing */
+/* Returns the C struct of a Worker. Throws and returns NULL if its constructor was not called, or
+ * if a test has replaced its Queue. */
+php_jobq_worker *php_jobq_worker_get(zval *object);
+
+/* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
+void php_jobq_queues_disconnect(void);
+
+/* ---- queues in an application's tests -------------------------------------------------------- */
+
+/* A test redirects every Queue to its own, JQG(test_queue), so that no job reaches the real
+ * store. */
+
 /* Returns whether QueueInternals::replaceAll() has put another queue in the place of this one. */
 static inline bool php_jobq_queue_is_replaced(php_jobq_queue *queue)
 {
@@ -299,8 +335,8 @@ static inline bool php_jobq_is_view_in_test(zval *object)
 /* Forwards the running push method to JQG(test_transactions), because a test's store is in memory
  * and cannot join the transaction of the view's connection. */
 void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS);
-/* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
-void php_jobq_queues_disconnect(void);
+
+/* ---- Job objects ----------------------------------------------------------------------------- */
 
 /* Creates a Job and takes ownership of `payload`. It owns `job` only if `kind` is RESERVED. */
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
@@ -319,18 +355,39 @@ void php_jobq_job_leave_boundary(php_jobq_job *job);
 void php_jobq_job_detach(php_jobq_job *job);
 /* Settles the open jobs of Queue::reserve() as crashed, with the last error of PHP. */
 void php_jobq_reserved_jobs_report_crash(void);
+
+/* ---- other objects --------------------------------------------------------------------------- */
+
+/* Creates a JobInfo, the read-only description of a stored job. `with_payload` is false if decoding
+ * the payload may have crashed an earlier attempt. */
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_exception_make(zval *out, const jobq_info *info);
-/* `job` and `data` are borrowed and may be NULL. */
+/* Creates the Event that listeners receive. `queue` is a name of queue_n bytes, and `connection`
+ * supplies the name of the store. `job` and `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data);
+/* Sets `out` to the case of the PHP enum for a job's state. */
 void php_jobq_state_make(zval *out, jobq_state state);
+
+/* Initializes a StepFailed from a FAILED step and its decoded error code. */
+void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
+                               zval *code);
+/* Initializes an UncommittedTransaction, the exception for a transaction left open on
+ * `connection`. */
+void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
+/* Returns the message of that exception, which the caller releases. */
+zend_string *php_jobq_uncommitted_message(const zend_string *connection);
+/* Sets the keys with which Secret values are encrypted. NULL selects $JOBQUEUE_KEYS. */
+void php_jobq_secret_keys_replace(zend_string *keys);
 
 /* ---- environment.c --------------------------------------------------------------------------- */
 
+/* Makes the library read variables such as $JOBQUEUE_DSN through the function below. */
 void php_jobq_environment_register(void);
-char *php_jobq_environment_get(const char *name); /* borrowed; NULL if it is not set */
+/* Like getenv(), but also searches $_SERVER and $_ENV, to which loaders of .env files write.
+ * The result is borrowed, or NULL if the variable is not set. */
+char *php_jobq_environment_get(const char *name);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
@@ -344,6 +401,7 @@ static inline zend_result php_jobq_check(int64_t rc)
 {
     return UNEXPECTED(rc < 0) ? php_jobq_throw_last() : SUCCESS;
 }
+
 /* Throws an exception of class `ce` and returns FAILURE. */
 #define php_jobq_throw(ce, ...) php_jobq_throw_coded(ce, NULL, __VA_ARGS__)
 #define php_jobq_throw_usage(...) php_jobq_throw(zend_ce_value_error, __VA_ARGS__)
@@ -354,11 +412,14 @@ zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, c
     ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
 /* Throws JobTimeout or JobStop for the JOBQ_INTERRUPT_* value `kind`. */
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
+/* Throws the exception for a job that is no longer reserved for this process. */
 void php_jobq_throw_lease_lost(void);
+
 /* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject);
 /* Moves the pending exception into `out` and clears it. */
 void php_jobq_catch(zval *out);
+/* Sets the errorCode of a QueueException. Does nothing for other exceptions. */
 void php_jobq_set_error_code(zend_object *exception, const char *error_code);
 /* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
@@ -398,6 +459,7 @@ size_t php_jobq_camel(const char *snake, char *out, size_t size);
 zend_string *php_jobq_snake(zend_string *camel); /* the inverse conversion */
 double php_jobq_now(void);                       /* monotonic, seconds */
 
+/* A PHP list of strings, as the array of C strings that the library takes. */
 typedef struct {
     const char **names;
     zval list; /* owns the strings */
@@ -409,11 +471,15 @@ zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const 
 zend_result php_jobq_queue_names_read(php_jobq_names *names, HashTable *list,
                                       zend_string *comma_list);
 void php_jobq_names_free(php_jobq_names *names);
+
 /* Calls `visit` for each element of an array or Traversable, until an exception is pending. */
 typedef void (*php_jobq_visitor)(void *state, zval *key, zval *item);
 void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state);
 
 /* ---- classes/queue_push.c -------------------------------------------------------------------- */
+
+/* A "message" is a job that is about to be pushed. A "flow" is a chain, batch or graph of jobs,
+ * which are its "members". */
 
 /* The positions in an item of pushMany(): [name or job object, payload, option => value, ...]. */
 enum { PHP_JOBQ_ITEM_JOB, PHP_JOBQ_ITEM_PAYLOAD };
@@ -426,6 +492,7 @@ bool php_jobq_check_item(zval *item);
 zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
 /* Sets a push option, including context and guard. */
 zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
+/* Fires the event job.pushed. `job` is the name or the job object that was pushed. */
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
 /* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
  * last call. */
@@ -470,6 +537,7 @@ typedef zend_object php_jobq_as_job;
 
 /* Returns the class's #[AsJob], cached per request. Throws if the attribute is missing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
+/* Fills a message from a job object and the #[AsJob] of its class. */
 zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object);
 /* Returns whether the class (may be NULL) has the attribute #[AsJob]. */
 bool php_jobq_is_job_class(const zend_class_entry *ce);
@@ -478,6 +546,7 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute);
 /* Declares the schedule of a job class with the worker, if its attribute has one. */
 zend_result php_jobq_as_job_declare_schedule(jobq_worker *worker, const zend_class_entry *ce,
                                              php_jobq_as_job *attribute);
+
 /* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
 zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
 /* Constructs an object. The keys of `arguments` (may be NULL) are positions or names. The caller
@@ -534,6 +603,7 @@ zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
  * `out`. */
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out);
+
 /* Returns the function's declared return type. It is unset if there is none or `function` is
  * NULL. */
 php_jobq_declared php_jobq_return_type(const zend_function *function,
@@ -544,16 +614,19 @@ php_jobq_declared php_jobq_result_type(zend_class_entry *ce);
 /* Throws if the return type names a class whose objects can never be stored. */
 zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step);
 php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce);
+
 /* These describe the parameters of the class's constructor. */
 uint32_t php_jobq_parameter_count(const zend_class_entry *ce);
 bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t n);
 php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i);
 /* Reads #[ArrayOf]. Without the attribute, out->type is not set. */
 zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out);
+
 /* Returns what is stored for an enum's case (borrowed): its value, or else its name. */
 zval *php_jobq_enum_scalar(zend_object *enum_case);
 /* Returns the case that is stored as `value`, or NULL. */
 zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
+
 /* Returns whether the type accepts the value as it is, so that no object has to be built: the
  * parameter has no type, or its type includes the value's built-in type (such as int or array). */
 bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value);
@@ -564,6 +637,7 @@ zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
 /* Returns the class in the type that fits a decoded value best, or NULL if no object is to be
  * built. */
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value);
+
 /* Throws a PayloadException that names the parameter and both types, and returns FAILURE. */
 zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
                                  const php_jobq_path *location, const char *explanation);
@@ -583,21 +657,27 @@ zend_string *php_jobq_encode_string(zval *value, const char *root);
 /* Throws a PayloadException whose message starts with the path, and returns FAILURE. */
 zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
+
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
 /* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of
  * a job class, if `job_class` is one, is converted by its return type. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result);
+
 /* Returns whether the string is an integer in decimal digits, without leading zeros. */
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
 /* Returns the UTC offset of an initialized date, in seconds. */
 int32_t php_jobq_time_offset(zval *object);
-/* These return 0 or a negative library error code, and never throw. */
+
+/* These decode n bytes in a JOBQ_FORMAT_*, or a job's payload, to a PHP value. They return 0 or a
+ * negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
+/* Creates a date object from Unix time in milliseconds. */
 void php_jobq_time_from_ms(zval *out, int64_t ms);
+
 /* Returns the only property of a BigInt, Bytes or Secret: a string, unless it is uninitialized. */
 #define php_jobq_wrapped_string(object) OBJ_PROP_NUM(object, 0)
 /* Creates a BigInt, Bytes or Secret, and takes ownership of `string`. */
@@ -617,6 +697,7 @@ enum { PDO_ERROR_INFO_CODE = 1, PDO_ERROR_INFO_MESSAGE = 2 }; /* positions in PD
 
 /* Creates the array [SQL text, parameters], for the application's own connection to execute. */
 void php_jobq_statement_make(zval *out, const jobq_statement *statement);
+/* Converts one of those parameters to a PHP value. */
 void php_jobq_param_make(zval *out, const jobq_param *param);
 /* Converts the `placeholders` argument to JOBQ_PLACEHOLDER_*. */
 zend_result php_jobq_placeholders(zend_string *style, int *out);
@@ -651,6 +732,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void 
 /* The same, but calls php_jobq_exit_after_fatal() instead of returning FATAL. */
 php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
                                           void *argument);
+
 /* Creates the callable [$object, 'method']. */
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
 /* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
@@ -659,12 +741,15 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
 const zend_function *php_jobq_function_of(zval *callable);
 /* Throws a TypeError and returns FAILURE if the function (may be NULL) contains yield. */
 zend_result php_jobq_reject_generator(const zend_function *function);
+
 /* Formats the last PHP error into a buffer without allocating memory. */
 size_t php_jobq_last_error(char *out, size_t size);
 bool php_jobq_is_last_error_fatal(void);
 /* Writes the pending exception to PHP's error log and clears it. */
 void php_jobq_catch_and_log(const char *source);
+/* Writes a line to PHP's error log, with spaces in place of control characters. */
 void php_jobq_log(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+
 /* Flushes the output and exits without running PHP's shutdown sequence. */
 ZEND_COLD void php_jobq_exit_process(int status);
 /* Flushes and closes all output buffers. */
@@ -674,6 +759,7 @@ void php_jobq_end_output(void);
 
 /* Adds a listener, and fails on an unknown event. `producer` is true for a Queue's events. */
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer);
+/* Returns the list of callables for the event `name`, or NULL. */
 static inline zval *php_jobq_listeners(zval *listeners, const char *name)
 {
     return Z_TYPE_P(listeners) == IS_ARRAY
@@ -698,24 +784,31 @@ void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *d
 
 /* ---- worker/handler.c, attempt.c, failure_hook.c, job_error.c -------------------------------- */
 
+/* One execution of a job, from finding its handler to settling it. */
 struct php_jobq_attempt {
     php_jobq_worker *worker;
     jobq_job *job;
     zval object; /* the Job */
     zval payload;
+
+    /* Preparing the call of the handler. */
     zval given_handler; /* as registered or from the resolver: callable, object, or class name */
     zval handler;       /* the callable built from `given_handler` */
     zend_class_entry *job_class; /* the #[AsJob] class to build from the payload, or NULL */
     int decode_rc;               /* return code of php_jobq_decode() */
     bool has_handler;            /* a handler was found and may run now */
     bool payload_mismatch;       /* the payload does not fit the job class's constructor */
-    bool settled;
+
+    /* How the attempt has ended. */
+    bool settled;        /* the outcome is final, and interrupts are ignored */
     int interrupt;       /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
     bool exited;         /* user code called exit() */
     bool is_outcome_set; /* release(), fail() or delete() set the outcome */
     jobq_outcome outcome;
-    int64_t delay_ms;
-    zval exception;          /* thrown by the handler; passed to listeners */
+    int64_t delay_ms; /* before the job runs again, or PHP_JOBQ_NO_DELAY */
+    zval exception;   /* thrown by the handler; passed to listeners */
+
+    /* What to restore afterwards. */
     int output_level;        /* ob_get_level() before the job */
     zend_long time_limit;    /* max_execution_time before the job */
     php_jobq_attempt *outer; /* the previous value of JQG(attempt) */
@@ -743,21 +836,25 @@ zval *php_jobq_next_result(zval *closure);
 
 /* Runs one attempt of a job and settles it. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
+
+/* The parts of such a run. */
+
+/* Initializes an attempt. */
+void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
+/* Calls php_jobq_handler_find() as a protected call, and pings the connections of
+ * Worker::addConnection(). Returns whether a handler may run. */
+bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
 /* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
-/* Calls php_jobq_handler_find() as a protected call, and pings the connections of
- * Worker::addConnection(). Returns whether a handler may run. */
-bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
  * suspension overrides every other outcome. */
 void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
-/* Initializes an attempt. */
-void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
 /* Frees the attempt's values and settles the job. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
+
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
 /* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */

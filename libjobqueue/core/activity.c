@@ -7,14 +7,19 @@
  *  - Counters for each job name and ten-minute period: outcomes, run time, CPU time and memory.
  *  - The backlog (the number of waiting and reserved jobs), sampled about once a minute.
  *
- * The first two are buffered until the next flush.
+ * The first two are buffered until the next flush. The sections below build a summary, buffer an
+ * attempt, flush the buffers, and sample the backlog.
  *
- * An entry of the log (jobq_activity) is identified by its kind, queue, time and label, which here
- * is the job name. It holds counters (`sums`) and a maximum (`peak`). When several workers write
- * the same entry, the store adds the sums and keeps the greatest peak.
+ * An entry of the log (jobq_activity) is identified by its kind, queue, time and label. It holds
+ * counters (`sums`) and a maximum (`peak`). When several workers write the same entry, the store
+ * adds the sums and keeps the greatest peak. For example:
  *
- * Entries are deleted in two ways: they "expire" with age, and a queue is "trimmed" to a maximum
- * total `weight`. Every entry that this file builds is written with the weight 1.
+ *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
+ *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
+ *
+ * Entries are deleted in two ways: they "expire" with age, and a queue's entries are "trimmed" to a
+ * maximum total size. The store calls an entry's size its `weight`. Every entry that this file
+ * builds weighs 1, so a weight here is simply a number of entries.
  */
 #include "core/activity.h"
 
@@ -33,20 +38,26 @@
 
 enum {
     MINUTE_MS = 60000,
+
     /* A summary omits a header (the job's encoded options) or arguments above these sizes. */
     HEADER_MAX_BYTES = 8192,
     ARGUMENTS_MAX_BYTES = 2048,
+
     /* One entry for each job name, and one for "all other names", in each retained period. */
     MAX_NAME_ENTRIES =
         (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
+
     /* A process trims a queue when it first writes to it. With a queue per customer, almost every
      * job could be the first of its queue and cost a trim. Only the first 16 queues are therefore
      * trimmed at once. Each further one waits for a random number of job attempts, below 200. */
     PROMPTLY_TRIMMED_QUEUES = 16,
     FIRST_TRIM_MAX_ATTEMPTS = 200,
+
     /* The delay before the first backlog sample, which spares short-lived processes the cost. */
     FIRST_SAMPLE_MS = 5000,
-    SAMPLE_PAUSE_FACTOR = 4, /* after counting a page, wait this many times as long as it took */
+    /* A backlog is counted one page of jobs at a time. After a page, the worker does other work for
+     * this many times as long as the page took. */
+    SAMPLE_PAUSE_FACTOR = 4,
     /* Counting a large backlog is slow, so samples are spaced to take at most 1/200 of the time. */
     SAMPLE_BUDGET_DIVISOR = 200
 };
@@ -76,16 +87,20 @@ typedef struct {
 
 struct jobq__queue_activity {
     jobq_slice name;
-    jobq__history_buffer history;
+    jobq__history_buffer history; /* the unwritten summaries */
+
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
      * with their weight and counters reset, so that JOBQ_NAMES_PER_QUEUE applies per period. */
     name_entries *names;
     size_t name_count;
     /* Owns the job names, which are the labels of their entries. */
     jobq__arena labels;
-    /* By kind: how many entries may still be written before the queue is trimmed again. */
+
+    /* By kind: how many more entries may be written without a trim. A trim is due once this is
+     * negative. It starts at 0, so the first write makes one due. */
     int64_t entries_until_trim[JOBQ_ARRAY_LENGTH(max_entries)];
     int64_t attempts_until_first_trim; /* see PROMPTLY_TRIMMED_QUEUES */
+
     backlog_sample sample;
     int64_t sample_due_ms; /* monotonic; 0 if the backlog is not sampled */
 };
@@ -209,7 +224,8 @@ static jobq__queue_activity *find_or_add_queue(jobq__activity *activity, jobq_sl
     return queue;
 }
 
-/* An entry gets its weight when the first attempt is counted, and loses it in reset_name. */
+/* Whether an attempt was counted in the entry since the last flush. Its weight doubles as this
+ * flag: counting an attempt sets it to 1, and reset_name sets it to 0. */
 static bool has_unwritten_counts(const jobq_activity *entry)
 {
     return entry->weight > 0;
@@ -246,15 +262,18 @@ static name_entries *find_or_add_name(jobq__queue_activity *queue, jobq_slice na
     return &names[i];
 }
 
-static void count_failure(name_entries *name, const jobq__ended_attempt *attempt)
+/* Counts a failure, and saves the job's id and the error's class as the name's latest failure. */
+static void count_failure(name_entries *entries, const jobq__ended_attempt *attempt)
 {
     const jobq_slice id = attempt->id, error = attempt->error_class;
-    const size_t n = jobq__str_one_line(name->failure, JOBQ_ID_SIZE, id.p, id.n) + 1;
+    const size_t class_offset = jobq__str_one_line(entries->failure, JOBQ_ID_SIZE, id.p, id.n) + 1;
 
-    name->failure_size = n + jobq__job_error_sanitize(name->failure + n, JOBQ__JOB_ERROR_CLASS_MAX,
-                                                      error.p ? error : jobq__slice("", 0));
-    name->failed_at_ms = attempt->ended_at_ms;
-    name->attempts.sums[JOBQ__SUM_FAILED]++;
+    entries->failure_size =
+        class_offset + jobq__job_error_sanitize(entries->failure + class_offset,
+                                                JOBQ__JOB_ERROR_CLASS_MAX,
+                                                error.p ? error : jobq__slice("", 0));
+    entries->failed_at_ms = attempt->ended_at_ms;
+    entries->attempts.sums[JOBQ__SUM_FAILED]++;
 }
 
 static void count_usage(jobq_activity *entry, const jobq_usage *usage, int64_t period_start_ms)
@@ -315,13 +334,13 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
 
 /* Appends an entry for the name's latest failure. Its `peak` is the time, because the store keeps
  * the greatest peak that any worker writes. */
-static void collect_failure(const name_entries *name, jobq__buf *out)
+static void collect_failure(const name_entries *entries, jobq__buf *out)
 {
-    jobq_activity entry = name->attempts;
+    jobq_activity entry = entries->attempts;
 
     entry.kind = JOBQ__ACTIVITY_FAILURE;
-    entry.peak = name->failed_at_ms;
-    entry.data = jobq__slice(name->failure, name->failure_size);
+    entry.peak = entries->failed_at_ms;
+    entry.data = jobq__slice(entries->failure, entries->failure_size);
     jobq__buf_add(out, &entry, sizeof(entry));
 }
 
@@ -339,25 +358,27 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
 {
     jobq__history_collect(&queue->history, queue->name, out);
     for (size_t i = 0; i < queue->name_count; i++) {
-        const name_entries *name = &queue->names[i];
+        const name_entries *entries = &queue->names[i];
 
-        collect_counts(queue, &name->attempts, out);
-        collect_counts(queue, &name->usage, out);
-        if (name->attempts.sums[JOBQ__SUM_FAILED] > 0)
-            collect_failure(name, out);
+        collect_counts(queue, &entries->attempts, out);
+        collect_counts(queue, &entries->usage, out);
+        if (entries->attempts.sums[JOBQ__SUM_FAILED] > 0)
+            collect_failure(entries, out);
     }
 }
 
-/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. */
+/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. The
+ * summaries (RECENT) and their daily totals (TOTALS) have their own retention. The latest failure
+ * of a name is kept for only two periods. */
 static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
-    jobq_activity_range range = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
+    jobq_activity_range kept = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
 
-    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS) /* for the summaries */
-        range.from_ms = jobq__history_start_ms(now_ms);
+    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS)
+        kept.from_ms = jobq__history_start_ms(now_ms);
     else if (kind == JOBQ__ACTIVITY_FAILURE)
-        range.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
-    return jobq__store_trim_activity(store, &range);
+        kept.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
+    return jobq__store_trim_activity(store, &kept);
 }
 
 /* Deletes the queue's oldest summaries and per-name entries if they exceed their limits. To trim
@@ -373,7 +394,7 @@ static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t n
                                           .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS,
                                           .weight = max_entries[kind]};
 
-        if (queue->entries_until_trim[kind] >= 0)
+        if (queue->entries_until_trim[kind] >= 0) /* not due, or a kind without a limit */
             continue;
         queue->entries_until_trim[kind] = max_entries[kind] / 10;
         rc = jobq__store_trim_activity(store, &kept);
@@ -429,14 +450,17 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
     for (size_t i = 0; i < activity->count; i++)
         collect_entries(activity->queues[i], &entries);
     rc = jobq__activity_write(store, &entries);
+
     for (size_t i = 0; i < activity->count && rc == 0; i++)
         if (activity->queues[i]->attempts_until_first_trim <= 0)
             rc = trim_queue(activity->queues[i], store, activity->last_attempt_ms);
+
     /* Delete expired entries at the first flush of each period. Backlog sampling does so too, but a
      * process that ends within seconds takes no sample. */
     if (rc == 0 && activity->flushed_period != activity->last_attempt_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(expiring_kinds) && rc == 0; i++)
             rc = delete_expired(store, expiring_kinds[i], activity->last_attempt_ms);
+
     reset_queues(activity);
     return rc;
 }
@@ -454,6 +478,13 @@ void jobq__activity_free(jobq__activity *activity)
 
 /* ---- backlog --------------------------------------------------------------------------------- */
 
+/* Counting a large queue at once would keep the worker from handing out jobs. A sample is therefore
+ * spread over several calls of jobq__activity_sample_backlog, or "steps", each of which normally
+ * counts one page of jobs. The total is stored as the `peak` of that minute's entry.
+ *
+ * `mono_ms` is the current time on the monotonic clock, which schedules the steps. Entries use the
+ * store's clock, on which all workers agree. */
+
 /* Starts a new sample by reading the newest one in the log. If another worker has already stored
  * this minute's backlog, its total is reused. Otherwise this sets is_counting, and continue_sample
  * counts the jobs page by page. After a store error, the sample is skipped. */
@@ -461,6 +492,7 @@ static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice 
                          int64_t mono_ms)
 {
     jobq_batch batch = {0};
+    /* The weight limits the read to one entry, the newest. */
     jobq_activity_range range = {
         .kind = JOBQ__ACTIVITY_BACKLOG, .queue = queue, .weight = 1, .out = &batch};
     int64_t minute_ms;
@@ -519,7 +551,7 @@ static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int
     do
         rc = jobq__backlog_count_step(&queue->sample.count, store, queue->name);
     while (rc > 0 && jobq__clock_mono_ms() < end_ms);
-    queue->sample.is_counting = rc > 0;
+    queue->sample.is_counting = rc > 0; /* more pages remain; 0 is the end, and below 0 an error */
     if (rc == 0)
         write_sample_and_expire(store, queue, mono_ms);
 }
@@ -530,7 +562,7 @@ static int64_t next_sample_ms(const backlog_sample *sample, int64_t mono_ms, int
 {
     const int64_t pause_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
 
-    if (sample->is_counting)
+    if (sample->is_counting) /* the step itself and the pause after it, rounded up */
         return mono_ms + 1 + (1 + SAMPLE_PAUSE_FACTOR) * step_us / 1000;
     return sample->started_ms + (pause_ms > MINUTE_MS ? pause_ms : MINUTE_MS);
 }
@@ -544,13 +576,13 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
 
     if (!state)
         return mono_ms + MINUTE_MS;
-    if (state->sample_due_ms == 0)
+    if (state->sample_due_ms == 0) /* the first call for this queue */
         state->sample_due_ms = mono_ms + FIRST_SAMPLE_MS;
     if (mono_ms < state->sample_due_ms)
         return state->sample_due_ms;
 
     start_us = jobq__clock_mono_us();
-    jobq__error_save(&saved);
+    jobq__error_save(&saved); /* a failed sample must not replace the caller's last error */
     if (!state->sample.is_counting)
         begin_sample(&state->sample, store, queue, mono_ms);
     if (state->sample.is_counting)

@@ -14,6 +14,9 @@
  *
  * A step may have an "undo", a function that compensates it, as in a saga. The state of steps and
  * undos is in the job's attachments, which are key-value pairs stored with the job.
+ *
+ * The three sections refuse a useless retry, predict whether retrying a child job helps its parent,
+ * and implement --step and --fresh.
  */
 #include "api/admin/retry_steps.h"
 
@@ -29,6 +32,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* Decodes an attachment as a step. Returns false if it is something else, such as a signal. */
 static bool read_step(jobq_kv item, jobq__stored_step *out)
 {
     return jobq__stored_step_read(item, JOBQ__KEY_STEP, out);
@@ -86,6 +90,9 @@ static const char *find_handled_failure(const jobq_kv *attachments, size_t count
     return name;
 }
 
+/* Fails with JOBQ_EINVAL if the job died of a handled failure, as in the example at the top.
+ * `undos` has the numbers of its done and pending undos, and the attachments from which they were
+ * counted. */
 int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
     const jobq_kv *attachments = undos->items; /* all of them, including the steps */
@@ -117,7 +124,11 @@ int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
  * `flow` is the id of the batch, and `generation` counts how often the parent has reopened it. */
 
 /* Whether the parent has already been sent a final outcome for every child. Its next run then ends
- * the call with those outcomes instead of waiting. */
+ * the call with those outcomes instead of waiting.
+ *
+ * The outcomes arrive in one attachment, the "report". A child that was stopped with its parent,
+ * for example by a cancellation, is listed there as RUNNING, because a retried parent resumes
+ * it. */
 static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice flow,
                                    int64_t generation)
 {
@@ -151,26 +162,28 @@ static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step 
 int jobq__steps_will_wait_for_children(jobq__store *store, const jobq_record *job, jobq_slice flow,
                                        int64_t generation)
 {
-    jobq_batch batch = {0};
-    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+    jobq_batch memory = {0};
+    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &memory};
     jobq__stored_step step;
     const int rc = jobq__store_attachments(store, &stored);
     const jobq__undos undos = jobq__undos_of(stored.items, rc < 0 ? 0 : stored.item_count);
-    bool continues = false;
+    bool will_wait = false;
 
-    for (size_t i = 0; rc == 0 && !continues && i < stored.item_count; i++) {
+    for (size_t i = 0; rc == 0 && !will_wait && i < stored.item_count; i++) {
         const bool is_this_call = read_step(stored.items[i], &step) && step.record.flow_id &&
                                   jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id));
 
         if (!is_this_call || is_ended_by_undos(&undos, &step))
             continue;
+        /* A failed call runs again, unless the handler has gone on to other steps. An unfinished
+         * call keeps waiting, unless its outcomes have arrived. */
         if (jobq__step_has_failed(&step.record))
-            continues = is_failure_unhandled(&step.record);
+            will_wait = is_failure_unhandled(&step.record);
         else if (step.record.state != JOBQ_STEP_DONE)
-            continues = !has_all_child_outcomes(&stored, flow, generation);
+            will_wait = !has_all_child_outcomes(&stored, flow, generation);
     }
-    jobq__batch_free(&batch);
-    return rc < 0 ? rc : continues;
+    jobq__batch_free(&memory);
+    return rc < 0 ? rc : will_wait;
 }
 
 /* ---- discarding steps ------------------------------------------------------------------------ */
@@ -216,16 +229,16 @@ static int find_step(const jobq_attachments *stored, const char *title, jobq__st
 
 /* Changes the job's attachments, in as many store calls as that takes. */
 static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
-                        jobq_batch *batch)
+                        jobq_batch *memory)
 {
-    jobq_attachments call = {
-        .queue = job->queue, .id = job->id, .writes = writes.items, .out = batch};
+    jobq_attachments request = {
+        .queue = job->queue, .id = job->id, .writes = writes.items, .out = memory};
     int rc = 0;
 
-    for (size_t n = writes.count; rc == 0 && n > 0; n -= call.write_count) {
-        call.write_count = n < JOBQ_ATTACHMENT_MAX_WRITES ? n : JOBQ_ATTACHMENT_MAX_WRITES;
-        rc = jobq__store_attachments(store, &call);
-        call.writes += call.write_count;
+    for (size_t n = writes.count; rc == 0 && n > 0; n -= request.write_count) {
+        request.write_count = n < JOBQ_ATTACHMENT_MAX_WRITES ? n : JOBQ_ATTACHMENT_MAX_WRITES;
+        rc = jobq__store_attachments(store, &request);
+        request.writes += request.write_count;
     }
     return rc;
 }
@@ -268,8 +281,8 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
 {
     jobq_batch batch = {0};
     jobq_attachments stored;
-    /* Despite its name, this reads any job into batch.first, and all of its attachments. */
-    int rc = jobq__signal_read_job(store, id, &batch, &stored);
+    /* `batch` owns the memory of what is read, and batch.first is the job. */
+    int rc = jobq__read_job_with_attachments(store, id, &batch, &stored);
 
     if (rc >= 0)
         rc = discard_steps(store, batch.first, &stored, step, dry_run, &batch);

@@ -148,7 +148,7 @@ static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batc
     int rc = jobq__deferred_apply(queue->store, all_queues);
 
     if (rc >= 0)
-        rc = jobq__signal_read_job(queue->store, id, job_out, attachments_out);
+        rc = jobq__read_job_with_attachments(queue->store, id, job_out, attachments_out);
     return jobq__count_if_failed(queue, rc); /* updates the error counters, and returns rc */
 }
 

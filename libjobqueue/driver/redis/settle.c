@@ -5,18 +5,15 @@
  *
  * A queue has one Redis stream per priority, and a job is an entry in a stream. The steps are:
  *
- * 1. Sort the settlements by stream, and compress their errors.
- * 2. Pipeline one call of settle.lua per queue. Its header describes the arguments and RDS_OP_*.
- * 3. Read from the replies which settlements were rejected, because the worker had lost the job.
+ * 1. Group the settlements by stream.
+ * 2. Compress their errors, if there are any.
+ * 3. Pipeline one call of settle.lua per queue. Its header lists the arguments.
+ * 4. Read from the replies which settlements were rejected, because the worker had lost the job.
+ *
+ * Start reading at the last section, whose two entry points run these steps.
  *
  * A settlement has the token that the worker got with the job. The token names the stream and the
- * entry, and its flags say what else there is to update:
- *
- *   RDS_UNIQUE        the job has a unique key
- *   RDS_GROUP         it is in a group, to which concurrency or rate limits apply
- *   RDS_JOURNALED     its batch or chain must learn of its end
- *   RDS_RESCUED       it was taken back from a dead worker, and has a record of that
- *   RDS_HAS_METADATA  it may have "details" from earlier attempts: their last error and history
+ * entry. Its flags say what else is stored for the job, so that the script need not look.
  */
 #include <jobqueue/sys/array.h>
 
@@ -24,8 +21,8 @@
 
 #include "util/error.h"
 
-enum { NO_STREAM = -1 };
-#define MAX_RETENTION_MS ((int64_t)1 << 44)
+enum { NO_STREAM = -1 }; /* for a settlement with an invalid token, which is not sent */
+#define MAX_RETENTION_MS ((int64_t)1 << 44) /* over 500 years */
 
 /* The settlements of one stream. */
 typedef struct {
@@ -38,6 +35,7 @@ typedef struct {
     size_t read_count;         /* settlements for which the script reads the job */
 } settle_stream;
 
+/* The settlements of one exchange, from step 1 until the replies have been read. */
 struct rds_settle_batch {
     settle_stream *streams;
     size_t stream_count;
@@ -49,12 +47,15 @@ struct rds_settle_batch {
     size_t sent_count, script_count; /* the lengths of those two arrays */
 };
 
+/* ---- grouping by stream ---------------------------------------------------------------------- */
+
 static bool entry_precedes(rds_entry_id a, rds_entry_id b)
 {
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-/* Whether the job's end must be logged, because a limit, batch or chain depends on it. */
+/* Whether the job's end must be written to the queue's event log. Other jobs may be waiting for it
+ * if it counts towards a limit (RDS_GROUP) or belongs to a batch or chain (RDS_JOURNALED). */
 static bool must_report_end(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
@@ -108,8 +109,13 @@ static void assign_stream(rds_settle_batch *batch, jobq_settlement *settlement, 
     batch->stream_of[i] = (int)(stream - batch->streams);
 }
 
-/* ---- writing --------------------------------------------------------------------------------- */
+/* ---- encoding one settlement ----------------------------------------------------------------- */
 
+/* For the script, a settlement becomes an operation (RDS_OP_*) and a binary string with the data of
+ * that operation. The write_* functions append to this string. */
+
+/* Writes one byte that says whether the value is present, its length in four bytes, and the
+ * value. */
 static void write_optional(jobq__buf *out, jobq_slice value)
 {
     jobq__buf_addc(out, value.p != NULL);
@@ -117,9 +123,13 @@ static void write_optional(jobq__buf *out, jobq_slice value)
     jobq__buf_add(out, value.p, value.n);
 }
 
-/* Writes the job's new counters, error, history entry, result and group. The meaning of `operand`
- * depends on the operation: a delay, a retention period, or a reason and a retention period
- * combined. */
+/* Writes the job's new counters, error, history entry, result and group. They follow `operand`, the
+ * one number that the operation itself needs:
+ *
+ *     done   how long to keep the job
+ *     retry  the delay
+ *     dead   why it died and how long to keep it, as reason + RDS_REASON_RANGE * retention
+ *     other  0, which is unused */
 static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
 {
     const jobq_counters *counters = &settlement->counters;
@@ -163,10 +173,15 @@ static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8
         }
         return RDS_OP_DELETE_COORDINATED;
     }
+
+    /* The job has a unique key to release, or a record of its rescue from a dead worker. */
     if (flags & (RDS_UNIQUE | RDS_RESCUED))
         return RDS_OP_DELETE_WITH_KEY;
+
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
-    /* An id that does not identify its queue, such as a custom one, may have a lookup entry. */
+    /* A job with metadata may have an error and a history from earlier attempts. A generated id
+     * contains a hash of its queue's name (the tag). Any other id may have an entry that maps it to
+     * its queue. */
     if (flags & RDS_HAS_METADATA || !jobq__id_has_queue_tag(settlement->id, settlement->queue))
         return RDS_OP_DELETE_WITH_DETAIL;
     return RDS_OP_DELETE_PLAIN;
@@ -182,43 +197,48 @@ static int64_t retention_ms(const jobq_settlement *settlement)
 static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
     switch (settlement->op) {
-    case JOBQ_OP_DONE:
+    case JOBQ_OP_DONE: /* delete the job or keep it; a tombstone is kept without its payload */
         if (settlement->keep_ms <= 0)
             return write_delete(out, settlement, flags);
         write_changes(out, settlement, settlement->keep_ms);
         return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
 
-    case JOBQ_OP_RETRY:
+    case JOBQ_OP_RETRY: /* run it again after a delay, or when an awaited signal arrives */
         write_changes(out, settlement, settlement->delay_ms);
         if (settlement->body.p)
             write_revision(out, settlement);
         return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
 
-    case JOBQ_OP_REQUEUE:
+    case JOBQ_OP_REQUEUE: /* give it back, at its old position */
         if (settlement->error.p || settlement->history.p)
             write_changes(out, settlement, /* operand */ 0);
         return flags & RDS_RESCUED ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE;
 
-    case JOBQ_OP_FREE_KEY:
+    case JOBQ_OP_FREE_KEY: /* it stays reserved; release its unique key */
         return RDS_OP_RELEASE_KEY;
 
-    case JOBQ_OP_PROGRESS:
+    case JOBQ_OP_PROGRESS: /* it stays reserved; store its progress */
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         return RDS_OP_PROGRESS;
 
-    case JOBQ_OP_STARTED:
+    case JOBQ_OP_STARTED: /* it stays reserved; note that it has started */
         return RDS_OP_STARTED;
 
-    case JOBQ_OP_BLOCK:
+    case JOBQ_OP_BLOCK: /* make it wait for a concurrency or rate limit */
         write_changes(out, settlement, /* operand */ 0);
         return RDS_OP_BLOCK;
 
-    default: /* JOBQ_OP_DEAD */
+    default: /* JOBQ_OP_DEAD: it has failed for good */
         write_changes(out, settlement,
                       settlement->reason + RDS_REASON_RANGE * retention_ms(settlement));
         return RDS_OP_MARK_DEAD;
     }
 }
+
+/* ---- building the script calls --------------------------------------------------------------- */
+
+/* The add_* functions append commands and arguments to the connection's pipeline, which is sent
+ * later. */
 
 /* Adds a settlement's three arguments: the entry id, one integer that packs the delivery count and
  * the operation, and the operation's data. */
@@ -232,6 +252,7 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
+/* Adds the arguments that describe a stream, followed by those of each of its settlements. */
 static void add_stream(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t index)
 {
@@ -301,6 +322,8 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
     add_failure_hooks(store, exchange, batch, batch->script_starts[batch->script_count - 1]);
 }
 
+/* ---- routes on a Cluster --------------------------------------------------------------------- */
+
 /* On a Cluster, stores the routes (entries from job id to queue) that settle.lua cannot write,
  * because they are in another hash slot. They are needed for:
  *   - each failure hook, which is a new job
@@ -321,6 +344,12 @@ int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *excha
     }
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
+
+/* ---- compressing errors ---------------------------------------------------------------------- */
+
+/* A job's "details" are its last error and the history of its attempts. They are compressed
+ * together, so storing a new error requires the earlier details. Those are in the queue's hash
+ * :detail, in the fields "e" + id and "h" + id. */
 
 /* Whether the settlement has an error, and the job may have an earlier error or history. */
 static bool needs_earlier_details(const jobq_settlement *settlement)
@@ -419,8 +448,10 @@ static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_
     return rc;
 }
 
-/* Pipelines the scripts, and sets *scripts_out to their number. The caller sends them and passes
- * *batch_out to jobq__redis_read_settle_replies(). */
+/* ---- entry points ---------------------------------------------------------------------------- */
+
+/* Steps 1 to 3: pipelines the scripts, and sets *scripts_out to their number. The caller sends them
+ * and passes *batch_out to jobq__redis_read_settle_replies(). */
 int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
                                    rds_settle_batch **batch_out, size_t *scripts_out)
 {
@@ -456,8 +487,6 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
     return 0;
 }
 
-/* ---- reading --------------------------------------------------------------------------------- */
-
 /* Returns the error for a failed script. If another queue's script succeeded, the batch is partly
  * settled and the error is JOBQ_EUNKNOWN. */
 static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_reply **replies,
@@ -471,8 +500,8 @@ static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_rep
     return rc;
 }
 
-/* Each reply has the server's time, the time of the next maintenance, and the indexes of the
- * settlements that were rejected because the worker had lost the job. */
+/* Step 4: each reply has the server's time, the time of the next maintenance, and the indexes of
+ * the settlements that were rejected because the worker had lost the job. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies)
 {
     rds_store *store = fetch->store;

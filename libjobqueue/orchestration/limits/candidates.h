@@ -1,56 +1,73 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses which blocked job of a group to admit (make ready) next, when that depends on the jobs'
- * names, tags, arguments or priorities. fairness.c is the caller.
+ * Chooses which of a group's waiting jobs may run next, when limits or priorities hold back only
+ * some of them. A group is a set of jobs that share limits, such as one customer's. Its jobs are
+ * "blocked" until they are "admitted", which makes them ready for workers.
  *
- * A group's blocked jobs are divided into "lanes" by the limits that they match (lanes.h). The
- * candidates are the first few jobs of each lane. The first candidate that no limit holds back is
- * admitted, and those in the wrong lane are moved. In an ordered group, whose jobs run one after
- * another, only the very first can be admitted.
+ * For example, a group has the jobs Export, Export, Mail, and only one Export may run at a time.
+ * The first Export and Mail are admitted. The second Export moves to a separate waiting line, a
+ * "lane" (lanes.h), where it does not hold up later jobs. The "candidates" for admission are the
+ * first few jobs of each lane.
  *
- * A group is a set of jobs that share limits, and a blocked job is one that waits for them. The
- * structs last for one "round", an iteration of the coordinator (coordinator/round.h).
+ * In an ordered group, jobs run one at a time and none may overtake another, so Mail would wait.
+ *
+ * fairness.c uses this within one transaction (`txn`), whose changes reach the store when it
+ * commits. The structs last only as long as that transaction.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
 #define JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
 
 #include "orchestration/limits/state.h"
 
+/* A blocked job that has been read from the store. */
 typedef struct {
     const jobq_peeked_job *stored; /* the job as it was read */
-    jobq_peeked_job job;           /* the same, with the position and flags that it should have */
-    jobq__lane *source, *lane;     /* where it is, and where it belongs */
+    jobq_peeked_job job;           /* a copy, with any changes to its sort order and flags */
+    jobq__lane *source, *lane;     /* the lane that it is in, and the one for its limits */
     bool is_admitted;              /* set by the caller */
 } jobq__candidate;
 
 /* The candidates of one group. */
 typedef struct {
     /* Set by the caller: */
-    jobq__queue_lanes *queue;
+    jobq__queue_lanes *queue; /* the queue's limits and their usage */
     jobq__group_state *group;
     uint8_t min_priority; /* jobs of a lower priority are held back */
     int64_t demand;       /* how many jobs the caller expects to admit */
     int64_t lookahead;    /* how many more to read, in case the first ones are held back */
+
     /* Private: */
-    jobq__candidate *items; /* sorted */
-    size_t count, next;
+    jobq__candidate *items; /* of all lanes, in the order of admission */
+    size_t count, next;     /* the items before `next` were admitted or passed over */
 } jobq__candidates;
 
-/* Reads the candidates of several groups, usually with one store call. */
+/* ---- admitting jobs -------------------------------------------------------------------------- */
+
+/* Step 1: reads the candidates of several groups, usually with one store call. */
 void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count);
 
-/* Returns the job to admit next, or NULL. In the latter case, *is_unknown_out says whether a job
- * that was not read may be the one. */
+/* Step 2, repeated: returns the first candidate that may start. To take it, the caller sets its
+ * is_admitted.
+ *
+ * Returns NULL if no job may start, or if too few jobs were read to tell which one is next.
+ * *is_unknown_out is true only in the second case. */
 jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out);
 
-/* Call after the round's last admission. Adds the moves to the commit, and updates which lanes
- * still have jobs and what those wait for. Returns a measure of the reading that led to no
- * admission: the jobs that were only moved, plus the lanes that were found empty or held back. The
- * caller sizes the next lookahead from it. */
+/* Step 3: moves the candidates that belong in another lane, like the second Export above. Also
+ * records which lanes still have jobs, and what those wait for.
+ *
+ * Returns how much was read in vain: the number of jobs that were only moved, plus the number of
+ * lanes that turned out to be empty or held back. The higher it is, the larger the caller makes the
+ * next `lookahead`. */
 int64_t jobq__candidates_finish(jobq__candidates *self);
 
-/* Makes the commit block an admitted job again, at its old position. Returns false and does nothing
- * for a retry in an ordered group, because no other job of the group may run before it. */
+/* ---- taking an admission back ---------------------------------------------------------------- */
+
+/* Blocks an admitted job again, at its old position, and returns true. This is needed if a limit
+ * changes or more urgent jobs arrive before a worker has fetched the job.
+ *
+ * Returns false and does nothing for a retry in an ordered group, because no other job of the group
+ * may run before it. */
 bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job);
 
 #endif

@@ -25,8 +25,8 @@ static int fail_not_found(const char *id, const char *cause)
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id, strlen(id), "job \"%.200s\" %s", id, cause);
 }
 
-int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
-                          jobq_attachments *out)
+int jobq__read_job_with_attachments(jobq__store *store, const char *id, jobq_batch *batch,
+                                    jobq_attachments *out)
 {
     int rc;
 
@@ -139,7 +139,7 @@ int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
         jobq_batch batch = {0};
         jobq_attachments job;
 
-        rc = jobq__signal_read_job(store, id, &batch, &job);
+        rc = jobq__read_job_with_attachments(store, id, &batch, &job);
         if (rc >= 0)
             rc = try_delivery(store, &job, name, value, token, no_wait);
         if (rc == 0 && (batch.first->state == JOBQ_DEAD || batch.first->state == JOBQ_DONE))

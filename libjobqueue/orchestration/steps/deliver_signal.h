@@ -13,8 +13,8 @@
 
 /* Finds the job in any queue, and reads its attachments into *out. `batch` owns the memory, and
  * batch->first is the job. Returns 0, JOBQ_ENOTFOUND or a store error. */
-int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
-                          jobq_attachments *out);
+int jobq__read_job_with_attachments(jobq__store *store, const char *id, jobq_batch *batch,
+                                    jobq_attachments *out);
 /* Stores a signal for the job. The caller must have validated the name and value. `token` is an
  * idempotency token, or 0: further calls with the same name and token store nothing.
  *

@@ -1,27 +1,47 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looks up registered handlers and their options.
+ * Looks up a worker's handlers and their options. A handler is the application's code for the jobs
+ * of one name and version, such as version 2 of "mail.send". The library knows it by its index in
+ * worker->handlers.
  */
 #ifndef JOBQ_WORKER_COMMON_HANDLERS_H
 #define JOBQ_WORKER_COMMON_HANDLERS_H
 
 #include "worker/common/worker_state.h"
 
-/* Returns the handler's index, or -1. */
+/* ---- finding a handler ----------------------------------------------------------------------- */
+
+/* Returns the index of the handler with exactly this name and version, or -1. */
 int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_t version);
-/* Likewise, but a failure-hook job (which runs a dead job's `failed` callback) matches any version
- * of the name. */
+/* Returns the index of the handler for a job from `queue`, or -1.
+ *
+ * The version must match, except for a job from an internal queue. Such a job runs the `failed`
+ * callback of another job, which may have failed precisely because its version has no handler. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version);
-const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index); /* NULL for -1 */
-/* The number of concurrent jobs per child for one handler (1 for NULL), and the maximum over all
- * registered handlers. */
+
+/* ---- running its jobs ------------------------------------------------------------------------ */
+
+/* Returns the handler's options, or NULL if `index` is -1. */
+const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index);
+/* Returns how many jobs of a handler one process may run at once: its option async_concurrency, or
+ * 1 if `conf` is NULL. */
 uint16_t jobq__handler_concurrency(const jobq_conf *conf);
+/* Returns the highest such number among the registered handlers, and at least 1. */
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
-/* Whether the job's interruption makes this process unfit for further jobs. */
+/* Whether this process must be replaced after the job. A timeout or stop request that interrupts a
+ * handler may leave the application's state half updated. The process is then kept only if the job
+ * has stopped cleanly and there are no subprocesses. */
 bool jobq__worker_needs_restart(const jobq_job *job);
-/* Append "NAME@VERSION\n" per handler, or "QUEUE\n" per queue, for the worker's record. */
+
+/* ---- describing the worker ------------------------------------------------------------------- */
+
+/* The store has a record of each running worker. These two lists in it show which jobs the worker
+ * can run. */
+
+/* Appends "NAME@VERSION\n" for each handler. */
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out);
+/* Appends "QUEUE\n" for each queue that the worker serves. */
 void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out);
 
 #endif

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules failure hooks. A hook is an internal job that runs the `failed` callback of a dead job.
- * The store write that marks a job dead also inserts its hook, into a separate hook queue. This
- * file decides when to poll those queues, retries hooks and logs their failures.
+ * Schedules failure hooks. A hook is an internal job that runs the `failed` callback of a dead job,
+ * one that has failed for good. The life of a hook is:
  *
- * It controls the scheduler's loop through three flags in scheduler->input.hooks:
+ * 1. The store write that marks a job dead also inserts its hook, into a separate hook queue.
+ * 2. Ordinary fetches leave the hook queues out, so the worker fetches from ("polls") them now.
+ * 3. The hook runs like any other job.
+ * 4. If it fails, it is retried after a delay. After three tries it is logged and discarded.
  *
- *     poll      fetch from the hook queues now
- *     pending   a hook that this worker has inserted may not have run yet, so do not exit
- *     expected  a job is about to become dead and get a hook, so do not exit
+ * The caller is the scheduler, the worker's loop that fetches jobs and stores their outcomes. This
+ * file does not fetch hooks itself, but sets flags for that loop in scheduler->input.hooks:
  *
- * A failed hook is retried after a delay, and becomes ready when the store's maintenance "promotes"
- * it. The worker polls for it at retry_due_ms. If maintenance is late, the worker repeats the poll
- * (poll_again_ms) until give_up_ms. retry_pending is true during this whole wait.
+ *     should_fetch  poll the hook queues now
+ *     expected      do not exit: a job is about to become dead, but its hook is not inserted yet
+ *     pending       do not exit: this worker has inserted a hook, which may not have run yet
  *
- * An `inflight` is a job or hook that this worker has reserved. Its `disposition` is the retry
- * policy's decision, and its `status` is the store's reply to the write of that decision.
+ * An `inflight` is a job or hook that this worker has reserved. After it has run, its `disposition`
+ * says what to store (done, retry, dead and so on), and its `status` is the result of that write.
  */
 #include "worker/scheduler/failure_hooks.h"
 
@@ -32,10 +33,13 @@ enum {
     TRIES = 3,
     FIRST_RETRY_MS = 1000,
     SECOND_RETRY_MS = 2000,
-    PROMOTION_MS = 500,      /* time allowed for promoting a retry */
-    PROMOTION_MAX_MS = 5000, /* stop waiting for the promotion after this long */
-    POLL_AGAIN_MS = 200,
-    BUSY_POLL_MS = 50 /* the minimum time between the polls that deaths cause in a busy worker */
+
+    /* A delayed job becomes ready only when the store's periodic maintenance "promotes" it. */
+    PROMOTION_MS = 500,      /* how long that is expected to take, once a retry is due */
+    PROMOTION_MAX_MS = 5000, /* how much longer the worker waits for it at most */
+
+    POLL_AGAIN_MS = 200, /* the delay after a poll that may have missed a hook */
+    BUSY_POLL_MS = 50    /* a busy worker polls for new hooks at most this often */
 };
 
 /* ---- the queues ------------------------------------------------------------------------------ */
@@ -82,12 +86,14 @@ const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice
 
 /* ---- inserting hooks ------------------------------------------------------------------------- */
 
-/* A resolver is a callback of the application that finds handlers on demand. */
+/* Whether a handler is registered for the job (its index is not -1), or the application has a
+ * resolver, a callback that finds handlers on demand. */
 static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
     return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
+/* Whether the write of this job's outcome must also insert a hook. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD ||
@@ -190,6 +196,16 @@ void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
+/* Two timers in scheduler->hooks trigger a later poll: retry_due_ms for the retry of a hook, and
+ * poll_again_ms for a poll that is postponed or repeated. A timer is 0 while it is not set.
+ *
+ * For example, a hook fails and is to be retried after one second:
+ *
+ *     0.0 s  expect_retry sets is_awaiting_retry, and sets retry_due_ms to 1.5 s.
+ *     1.5 s  The worker polls. Normally the hook has been promoted, and the wait ends.
+ *     1.7 s  If maintenance is late, poll_again_ms repeats the poll every 0.2 s.
+ *     6.5 s  At give_up_ms, the worker stops waiting for it. */
+
 /* Schedules a poll for a hook that will be retried after delay_ms. Only the latest retry has a
  * timer. Earlier ones are found when maintenance promotes them. */
 static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
@@ -198,8 +214,8 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
 
     if (at_ms > scheduler->hooks->retry_due_ms)
         scheduler->hooks->retry_due_ms = at_ms;
-    scheduler->hooks->give_up_ms = 0;
-    scheduler->hooks->retry_pending = true;
+    scheduler->hooks->give_up_ms = 0; /* set by the first poll that finds maintenance late */
+    scheduler->hooks->is_awaiting_retry = true;
 }
 
 /* Called when this process replaces one that crashed. The crashed process may have been waiting for
@@ -220,17 +236,18 @@ static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool promotio
     if (promotion_due && scheduler->now_ms < scheduler->hooks->give_up_ms)
         scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else
-        scheduler->hooks->retry_pending = false;
+        scheduler->hooks->is_awaiting_retry = false;
 }
 
-/* After a fetch from the hook queues, decides whether and when to poll again. */
+/* Decides whether and when to poll again. `exchange` is the store call of the poll that has just
+ * ended, which asked for exchange->want hooks and got `fetched`. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
     const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
     /* consume_timer resets retry_due_ms when that time comes. */
     const bool retry_is_due =
-        scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0;
+        scheduler->hooks->is_awaiting_retry && scheduler->hooks->retry_due_ms == 0;
 
     scheduler->hooks->polled_ms = scheduler->now_ms;
     scheduler->input.hooks.should_fetch = fetched >= exchange->want; /* there may be more */
@@ -239,6 +256,8 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
     else if (retry_is_due)
         continue_or_end_retry_wait(scheduler, promotion_due);
 }
+
+/* ---- updating the scheduler's flags ---------------------------------------------------------- */
 
 /* Whether a finished job will become dead and get a hook. To find out, this applies the retry
  * policy to the job, if that has not happened yet. */
@@ -308,19 +327,19 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
         input->hooks.pending = false;
 }
 
+/* ---- after a hook has run -------------------------------------------------------------------- */
+
 /* A hook that would become a dead job is completed instead, and the store keeps no record of it. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
     if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    inflight->disposition.op = JOBQ_OP_DONE; /* `reason` still marks it as abandoned */
+    inflight->disposition.op = JOBQ_OP_DONE; /* `reason` stays, for jobq__hooks_complete */
     inflight->disposition.keep_ms = 0;
     inflight->disposition.keep_tombstone = false;
 }
 
-/* ---- logging --------------------------------------------------------------------------------- */
-
-static const char *dead_id(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static const char *dead_job_id(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__dead_job death = {0};
 
@@ -339,7 +358,7 @@ static jobq__job_error hook_error(jobq__scheduler *scheduler, const jobq__inflig
     return error;
 }
 
-static void log_abandoned(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static void log_discarded(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__job_error error = hook_error(scheduler, inflight);
     const jobq__delivery *delivery = inflight->delivery;
@@ -349,11 +368,12 @@ static void log_abandoned(jobq__scheduler *scheduler, const jobq__inflight *infl
         jobq__logger_error(scheduler->logger,
                            "the failure hook of job %s (\"%s\") was discarded: no worker on "
                            "its queue has a handler for version %d",
-                           dead_id(scheduler, inflight), delivery->name, (int)delivery->version);
+                           dead_job_id(scheduler, inflight), delivery->name,
+                           (int)delivery->version);
     else
         jobq__logger_exception(scheduler->logger, &error,
                                "the failure hook of job %s (\"%s\") was discarded after %d tries",
-                               dead_id(scheduler, inflight), delivery->name, TRIES);
+                               dead_job_id(scheduler, inflight), delivery->name, TRIES);
 }
 
 static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -364,7 +384,7 @@ static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight
     jobq__logger_exception(
         scheduler->logger, &error,
         "the failure hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
-        dead_id(scheduler, inflight), delivery->name,
+        dead_job_id(scheduler, inflight), delivery->name,
         (long long)(delivery->counters.failures + delivery->counters.crashes + 1), TRIES,
         (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
@@ -379,7 +399,8 @@ static void expect_and_log_retry(jobq__scheduler *scheduler, const jobq__infligh
 }
 
 /* Handles the store's reply to a hook's own outcome. If the write was rejected or has requeued the
- * hook, the hook may be ready again, so the queues are polled. */
+ * hook, the hook may be ready again, so the queues are polled. A hook that is done but has a
+ * `reason` for failing was discarded by jobq__hooks_adjust_disposition. */
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)
@@ -387,5 +408,5 @@ void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *infl
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
         expect_and_log_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)
-        log_abandoned(scheduler, inflight);
+        log_discarded(scheduler, inflight);
 }

@@ -23,10 +23,10 @@ typedef struct jobq__hooks {
 
     /* A hook that has failed is delayed, and the store's maintenance later makes it ready again.
      * The worker polls for it at retry_due_ms. If maintenance is late, the worker repeats the poll
-     * at poll_again_ms, until give_up_ms. retry_pending is true during this whole wait.
+     * at poll_again_ms, until give_up_ms. is_awaiting_retry is true during this whole wait.
      *
      * poll_again_ms also serves any other postponed poll. A time of 0 is not set. */
-    bool retry_pending;
+    bool is_awaiting_retry;
     int64_t retry_due_ms, poll_again_ms, give_up_ms;
 } jobq__hooks;
 

@@ -89,7 +89,7 @@ static void request_new_jobs(jobq__scheduler *scheduler)
     scheduler->active->reuse_until_ms = 0; /* drop the cached list of queues that have work */
     jobq__scheduler_request_fetch(scheduler);
     /* Failure hooks have separate queues. If a hook was waiting for a retry, poll those too. */
-    if (scheduler->hooks->retry_pending)
+    if (scheduler->hooks->is_awaiting_retry)
         scheduler->input.hooks.should_fetch = true;
 }
 
