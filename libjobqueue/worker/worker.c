@@ -12,9 +12,12 @@
  * the control block is the state of a run that all its processes share. A `single_job` run
  * (jobq_worker_start_one) handles one job inline.
  *
- * A worker may itself have been started by a supervisor, a process that runs several workers as
- * Laravel Horizon does (the jobq__pools_* functions). The worker then reports to the supervisor
- * over a socket, the "channel" (pools/channel.h).
+ * One level higher, a supervisor process may run several workers, as Laravel Horizon does. It knows
+ * each worker as a "named pool", so its functions are called jobq__pools_*. A worker reports to its
+ * supervisor over a socket, the "channel" (pools/channel.h).
+ *
+ * The sections follow the order of a caller's calls: jobq_worker_new, jobq_worker_handle for each
+ * handler, jobq_worker_start, jobq_worker_next in a loop, and jobq_worker_finish.
  */
 #include "worker/worker.h"
 
@@ -44,6 +47,8 @@ enum { ROLE_NOT_STARTED = -1 };
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
+/* A jobq_conf is a set of options, whose values are in conf->s. Its scope says what it configures,
+ * such as a worker or a handler. This returns a copy of `conf`, or an empty set for NULL. */
 static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
 {
     return conf ? jobq__conf_copy(conf) : jobq_conf_new(scope, JOBQ_STYLE_SNAKE);
@@ -215,6 +220,7 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
     return 0;
 }
 
+/* Notes the queue to which the jobs of the last registered handler are pushed. */
 void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue)
 {
     worker->handlers[worker->handler_count - 1].queue = jobq__strdup(queue);
@@ -225,6 +231,7 @@ void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
     worker->has_resolver = has_resolver;
 }
 
+/* Declares whether the caller runs the `failed` callbacks of dead jobs. */
 void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks)
 {
     worker->runs_hooks = runs_hooks;
@@ -244,6 +251,8 @@ int jobq_worker_listen(jobq_worker *worker, const char *event)
     return 0;
 }
 
+/* Installs the language binding's callbacks, such as the one that interrupts a job. They are
+ * unrelated to the failure hooks above. */
 int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
 {
     int rc;
@@ -304,7 +313,7 @@ static void adjust_to_launch(jobq_conf *conf)
         conf->s.preload = JOBQ__PRELOAD_AUTO;
     /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
      * stop it, because it is what a closed terminal sends. */
-    if (jobq__pools_is_watched())
+    if (jobq__pools_is_reload_mode())
         conf->s.rolling_restart = false;
 }
 
@@ -402,11 +411,13 @@ static void reset_run_state(jobq_worker *worker)
     accumulate_counters(worker);
     jobq__shared_free(&worker->shared);
     worker->stop_message[0] = '\0';
+    /* Keep only whether the application listens to the events "looping" and "idle". */
     worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
                                 .wants_idle = worker->loop.wants_idle};
     worker->started_mono_ms = jobq__clock_mono_ms();
 }
 
+/* Sets and checks the options and queues of a new run, without starting any process. */
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides, bool single_job)
 {
@@ -414,7 +425,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 
     if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
-    if (worker->interrupted)
+    if (worker->interrupted) /* a job was cut short, so this process must run no other */
         return jobq__inline_restart_error(worker);
     rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run");
     if (rc >= 0)
@@ -444,6 +455,7 @@ static int check_inline(const jobq_conf *conf)
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
     const char *pool_name = jobq__channel_open(); /* NULL without a supervisor */
 
+    /* A supervisor of a single worker, as with `work --reload`, calls it JOBQ__UNNAMED_POOL. */
     if (pool_name && strcmp(pool_name, JOBQ__UNNAMED_POOL) != 0)
         return jobq__error_invalid(
             "processes", "%s must be at least 1 in a pool, on a store other than memory",
@@ -488,7 +500,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
 
     /* With rolling_restart, this process becomes a supervisor and runs the worker as a subprocess.
      * The call then returns JOBQ_POOLS_ENDED, once that worker has stopped for good. */
-    rc = jobq__pools_start_unnamed(worker, code_out);
+    rc = jobq__pools_supervise_if_rolling(worker, code_out);
     if (rc < 0)
         return rc;
     if (rc == JOBQ_POOLS_ENDED)
@@ -553,6 +565,8 @@ int jobq_worker_finish(jobq_worker *worker)
     return code;
 }
 
+/* ---- called in a process that runs handlers -------------------------------------------------- */
+
 bool jobq_worker_is_interrupted(const jobq_worker *worker)
 {
     return worker->interrupted;
@@ -585,6 +599,7 @@ void jobq_worker_abandon_connection(jobq_worker *worker)
     }
 }
 
+/* Undoes a job's changes to Unix signal handlers, timers and the signal mask. */
 void jobq_worker_reset_signals(jobq_worker *worker)
 {
     if (!runs_handlers(worker))
@@ -593,6 +608,7 @@ void jobq_worker_reset_signals(jobq_worker *worker)
     jobq__signals_reset_handlers(/* all */ true);
 }
 
+/* Lets the running job of an inline worker continue without a timeout. */
 void jobq_worker_remove_timeout(jobq_worker *worker)
 {
     if (!worker->inline_state || !worker->inline_state->current || jobq__worker_is_forked(worker))
@@ -601,6 +617,7 @@ void jobq_worker_remove_timeout(jobq_worker *worker)
     jobq_job_reset_timeout(&worker->job);
 }
 
+/* Called when a fatal error is about to end this process. `text` becomes the job's error. */
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n)); /* hides secrets */
@@ -615,6 +632,7 @@ void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- callable from any process of the worker ------------------------------------------------- */
 
+/* Makes the worker stop after its running jobs. `reason` is a JOBQ__STOP_* value. */
 static void request_stop(jobq_worker *worker, uint32_t reason)
 {
     const jobq__shared *shared = &worker->shared;
@@ -692,6 +710,7 @@ int jobq_worker_stop_signal(const jobq_worker *worker)
     return control_block ? (int)atomic_load(&control_block->stop_signal) : 0;
 }
 
+/* Whether a rolling restart has started a new worker that has taken over from this one. */
 bool jobq_worker_is_replaced(const jobq_worker *worker)
 {
     return worker->shared.control_block &&

@@ -11,6 +11,9 @@
  * - USAGE: the CPU time of those attempts. The peak is their memory in KB.
  * - FAILURE: the last of those attempts that failed. The peak is its time.
  * - BACKLOG: the peak is the queue's number of unfinished jobs in one minute.
+ *
+ * A parameter `queue` is the connection to the store. `queue_name` selects one queue, or all queues
+ * if it is NULL.
  */
 #include "core/activity.h"
 
@@ -28,15 +31,15 @@ enum {
     ENTRIES_MAX = 200000 /* per read, to limit the memory; the oldest entries are left out */
 };
 
-/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`. */
+/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`.
+ * `weight` is the query's limit, towards which an entry usually counts as 1. */
 static jobq_activity_range range_since(uint8_t kind, int64_t from_ms, jobq_batch *memory)
 {
     return (jobq_activity_range){
         .kind = kind, .from_ms = from_ms, .weight = ENTRIES_MAX, .out = memory};
 }
 
-/* Fills the linked list range->entries, newest first. `queue` is the connection to the store, and
- * counts its failed calls. A NULL queue_name selects all queues. */
+/* Fills the linked list range->entries, newest first. */
 static int read_entries(jobq_queue *queue, const char *queue_name, jobq_activity_range *range)
 {
     const int rc = queue_name ? jobq__check_queue(queue_name, strlen(queue_name)) : 0;
@@ -121,6 +124,8 @@ static void add_saturating(int64_t *sum, int64_t value)
     *sum = value < INT64_MAX - *sum ? *sum + value : INT64_MAX;
 }
 
+/* Adds a NAME or USAGE entry to a job name's totals. `measured` counts the attempts whose CPU time
+ * and memory are known, and `runs` those whose handler was started. */
 static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
 {
     if (entry->kind == JOBQ__ACTIVITY_USAGE) {
@@ -163,6 +168,7 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
     jobq_name_metrics *list, *sum = NULL;
     char *text;
 
+    /* Measure the list. Each element needs two strings with their NULs. */
     for (size_t i = 0; i < count; i++)
         if (starts_series(sorted, i)) {
             names++;
@@ -171,6 +177,8 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
     list = sorted ? jobq__zalloc(names * sizeof(*list) + text_size) : NULL;
     if (!list)
         return jobq__error_nomem();
+
+    /* Fill it. `sum` moves to the next element whenever the queue or job name changes. */
     text = (char *)(list + names);
     for (size_t i = 0; i < count; i++) {
         const jobq_activity *entry = sorted[i];
@@ -201,6 +209,7 @@ static int find_time_span(jobq_queue *queue, int64_t minutes, int64_t *from_ms, 
     return 0;
 }
 
+/* Reads the totals of every job name over the last `minutes`. */
 int jobq_queue_name_metrics(jobq_queue *queue, const char *queue_name, int64_t minutes,
                             jobq_name_metrics **list_out, size_t *count_out, int64_t *span_ms_out)
 {
@@ -226,6 +235,8 @@ void jobq_name_metrics_free(jobq_name_metrics *list)
     jobq__free(list);
 }
 
+/* Reads the metrics of one job name over time, as one point per ten minutes. `job_name` may be the
+ * display name, which lacks a prefix such as "laravel:". */
 int jobq_queue_name_series(jobq_queue *queue, const char *queue_name, const char *job_name,
                            int64_t minutes, jobq_name_series *series_out)
 {
@@ -346,6 +357,7 @@ static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int
     return rc;
 }
 
+/* Calls `visit` for up to `limit` job names that are failing now, most failed attempts first. */
 int jobq_queue_failing(jobq_queue *queue, const char *queue_name, size_t limit,
                        jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
 {
@@ -403,6 +415,8 @@ static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, 
     return 0;
 }
 
+/* Reads the number of unfinished jobs in each of `count` minutes. `first_minute` is counted from
+ * the Unix epoch. */
 int jobq_queue_backlogs(jobq_queue *queue, const char *queue_name, int64_t first_minute,
                         size_t count, int64_t *values_out)
 {

@@ -194,7 +194,7 @@ static int check_start(jobq__retry_checker *checker, const jobq_info *job)
     if (rc == 0) {
         rc = check_deadlines(checker, record, &header);
         rc = rc < 0 ? rc : check_flow(checker, record, &header.flow);
-        rc = rc < 0 ? rc : jobq__cancelled_batch_check(checker->queue->store, &checker->batch, job);
+        rc = rc < 0 ? rc : jobq__cancelled_batch_check(checker->queue->store, &checker->cache, job);
     } else { /* a worker of a later version may be able to read the header */
         rc = rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
     }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decides whether a dead or delayed job would run if it were retried, so that "jobqueue retry" can
- * skip it with a reason instead of reporting a success. One checker serves all jobs of a command.
+ * skip it with a reason instead of reporting a success.
+ *
+ * For example, a job would not run if its `retry_until` has passed or its batch was cancelled.
+ * retry_check.c lists all cases.
  */
 #ifndef JOBQ_API_ADMIN_RETRY_CHECK_H
 #define JOBQ_API_ADMIN_RETRY_CHECK_H
@@ -11,32 +14,41 @@
 #include "api/admin/cancelled_batches.h"
 #include "core/queue.h"
 
+/* One checker serves all jobs of a command. Set the inputs, and leave the other fields zero. */
 typedef struct {
-    jobq_queue *queue;
-    unsigned flags; /* JOBQ_RETRY_* */
-    /* A child job runs only while its parent waits for it. If the parent is dead, the checker calls
-     * this to ask whether the same command retries the parent too. */
+    /* Inputs. */
+
+    jobq_queue *queue; /* the connection to the store */
+    unsigned flags;    /* JOBQ_RETRY_* */
+    /* A job can start child jobs, which run only while it waits for them. If a child's parent is
+     * dead, the checker calls this to ask whether the same command retries the parent too. */
     bool (*is_selected)(const void *context, const jobq_info *parent);
     const void *context;
 
-    /* Initially zero: */
-    int64_t now_ms;                             /* on the store's clock; read when first needed */
-    char last_accepted_flow[JOBQ_FLOW_ID_SIZE]; /* its members need no further check */
-    int depth;                                  /* how many ancestors of a job are being checked */
-    jobq__cancelled_batch_cache batch;          /* the framework's batch that was looked up last */
+    /* The checker's own state. */
 
-    /* Output of a successful check: "", or the id of a dead parent (or further ancestor) with a
-     * unique key. Its retry fails if that key is in use, and the caller must then skip this job
-     * too. */
+    int64_t now_ms; /* on the store's clock; read when first needed */
+    /* The last flow (chain, batch or graph) that passed. It is not read again for its next job. */
+    char last_accepted_flow[JOBQ_FLOW_ID_SIZE];
+    int depth;                         /* of the recursion from a child to its dead parent */
+    jobq__cancelled_batch_cache cache; /* for a framework's own batches, such as Laravel's */
+
+    /* Outputs of a check that returned 0. */
+
+    /* The retry of a dead parent can still fail, if another job has taken its unique key. This is
+     * the id of such a parent (or further ancestor), or "". The caller must skip the checked job
+     * unless that retry succeeds. */
     char ancestor_with_unique_key[JOBQ_ID_SIZE];
-    /* Output: the retry discards the job's stored steps (JOBQ_RETRY_FRESH), but some have undos
-     * (functions that compensate them), whose records the caller must keep. */
+    /* JOBQ_RETRY_FRESH discards the saved results of a handler's steps. But a step can have an
+     * "undo", such as the refund of a charge, that may still be needed. If this is set, the caller
+     * must keep the records of the undos. */
     bool keeps_undos;
 } jobq__retry_checker;
 
-/* Returns JOBQ_EINVAL, with an error that names the reason and the remedy, if the job would not
- * run. Otherwise returns 0 or another error code. Only members of flows or batches and jobs with
- * steps cost store calls. The store itself checks the unique key and the retention. */
+/* Returns 0 if the job would run. Returns JOBQ_EINVAL, with an error that names the reason and the
+ * remedy, if it would not. Any other code means that the check itself has failed.
+ *
+ * The retry can still be refused by the store, which checks the job's unique key and retention. */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job);
 
 #endif

@@ -22,7 +22,7 @@
 /* Tells the binding whether this process runs under --reload. */
 bool jobq_console_reloads(void)
 {
-    return jobq__pools_is_watched();
+    return jobq__pools_is_reload_mode();
 }
 
 /* The binding calls this for each source file that it loads. Under --reload, the path is sent to
@@ -31,7 +31,7 @@ void jobq_console_loaded(const char *path, size_t n)
 {
     /* An application that fails while loading has not opened the channel to the supervisor yet, but
      * its files must be watched too. Without a supervisor, jobq__channel_open returns false. */
-    if (jobq__pools_is_watched() || jobq__channel_open())
+    if (jobq__pools_is_reload_mode() || jobq__channel_open())
         jobq__channel_send("file", path, n);
 }
 

@@ -128,9 +128,9 @@ static jobq_info *decode_header(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
-    if (info->header_read)
+    if (info->header_is_decoded)
         return info;
-    info->header_read = true;
+    info->header_is_decoded = true;
     info->header_is_valid =
         jobq__header_read(info->record->header, &info->arena, &info->header) == 0;
     return info;
@@ -498,9 +498,9 @@ static const jobq__stored_result *decode_result(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
-    if (!info->result_read && info->record->stored_result.p)
+    if (!info->result_is_decoded && info->record->stored_result.p)
         jobq__stored_result_read(info->record->stored_result, &info->arena, &info->result);
-    info->result_read = true;
+    info->result_is_decoded = true;
     return &info->result;
 }
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_info, a snapshot of a stored job.
+ * Internals of jobq_info, the snapshot of a stored job that lookups and listings return.
  *
- * A record is a job as the driver has read it. Its header is its encoded options, its body is its
- * encoded payload, and its arguments are the payload's named values, such as order_id=42. A slice
- * is absent if its pointer is NULL.
+ * A snapshot wraps a "record", the job as the driver has read it. The record's options ("header"),
+ * payload ("body") and result are still encoded. The accessors in jobqueue/inspect.h decode each on
+ * first use and cache it here, so a listing pays only for what it shows.
+ *
+ * A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_CORE_JOB_INFO_H
 #define JOBQ_CORE_JOB_INFO_H
@@ -15,58 +17,78 @@
 #include "driver/driver.h"
 #include "payload/header.h"
 
-/* A reference-counted page of records, shared by the jobq_info objects that point into it. */
+/* The memory of all records from one read of the store. Their snapshots share it. */
 typedef struct {
     jobq_batch batch;
     size_t refcount;
 } jobq__page;
 
-typedef struct jobq__info_option jobq__info_option;
+typedef struct jobq__info_option jobq__info_option; /* a name and a value, such as "tries", "3" */
 
 struct jobq_info {
-    jobq__page *page;
+    jobq__page *page; /* owns the record */
     const jobq_record *record;
-    jobq_slice group;  /* record->group without its internal suffix; absent = none */
-    jobq__arena arena; /* owns the decoded fields */
-    bool header_read, header_is_valid, result_read;
+    /* The group, such as a customer, as the application named it, or absent. record->group can have
+     * a suffix that users must not see (driver/lane.h). */
+    jobq_slice group;
+
+    /* The memory and state of the cache at the end of this struct. */
+    jobq__arena arena;
+    bool header_is_decoded, header_is_valid, result_is_decoded;
+
     /* The job was deleted before its `failed` callback ran. The snapshot has only what was queued
-     * for that callback. */
+     * for that callback, and so no payload. */
     bool deleted;
-    const char *blocked_by; /* what holds the job back: a static string, or NULL */
-    const char *cursor;     /* of the scan that returned the job, or NULL */
-    int64_t blocked_until_ms;
+
+    /* What a lookup or listing adds to the record. */
+    const char *blocked_by;   /* why the job must wait: a static string such as "paused", or NULL */
+    const char *cursor;       /* continues the listing after this job; NULL = use the record's */
+    int64_t blocked_until_ms; /* when the wait of `blocked_by` ends; 0 = unknown */
+
+    /* The cache. Each field is zero until its first use. */
     jobq__header header;
-    jobq_slice visible_body; /* with sensitive values redacted; absent until needed */
-    jobq_slice arguments;    /* a MessagePack map; absent until needed */
-    jobq__stored_result result;
-    jobq__info_option *options;
+    jobq_slice visible_body;    /* with sensitive values redacted */
+    jobq_slice arguments;       /* a MessagePack map; see "arguments" below */
+    jobq__stored_result result; /* includes the progress */
+    jobq__info_option *options; /* the options of the push, as text */
     size_t option_count;
 };
+
+/* ---- creating snapshots ---------------------------------------------------------------------- */
 
 /* Returns an empty page with one reference, or NULL if out of memory. */
 jobq__page *jobq__page_new(void);
 /* Drops a reference, and frees the page with the last one. Accepts NULL. */
 void jobq__page_release(jobq__page *p);
 
-/* Describes a record of the page, to which it adds a reference. Returns NULL if out of memory. */
+/* Returns a snapshot of one of the page's records, or NULL if out of memory. The snapshot holds a
+ * reference to the page. */
 jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
-/* Describes a job from a copy of its push, without contacting the store. Returns NULL if there is
- * no memory. */
+/* Returns a snapshot of the job that `push` would create, or NULL if out of memory. It copies the
+ * data, and does not contact the store. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
+
+/* ---- context --------------------------------------------------------------------------------- */
 
 /* Looks up a key in the job's context, the map of strings that is stored with it. The result is
  * absent if the key is missing. Afterwards, info->header is decoded. */
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
-/* Whether the job has the argument "NAME=VALUE". */
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+/* A job's arguments are the named values in its payload, which listings show and filter by. The
+ * payload {"order_id": 42} matches the selector "order_id=42". */
+
+/* Whether one of the job's arguments matches the selector. */
 bool jobq__info_has_argument(const jobq_info *info, const char *selector);
 /* Listings omit large bodies. Returns whether the caller must fetch this one to test `selector`
- * ("NAME=VALUE") or, if `selector` is NULL, to show the arguments. */
+ * or, if `selector` is NULL, to show the arguments. */
 bool jobq__info_needs_body(const jobq_info *info, const char *selector);
 /* Gives a done job, whose payload is no longer stored, the arguments from `summary`: the same job
  * as the history of completed jobs has it (core/history.h). */
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary);
-/* Whether the payload is a framework's own message, with the arguments in a separate
- * "$arguments". */
+/* Whether the payload has an "envelope": a framework's own serialized job, which the library cannot
+ * read. The framework's adapter then lists the arguments beside it, under the key "$arguments". */
 bool jobq__info_has_envelope(const jobq_info *info);
 
 #endif

@@ -42,8 +42,7 @@ enum {
     /* A number that changes the step's idempotency key after an undo. A payment provider would
      * otherwise ignore a new charge after a refund as a duplicate. */
     JOBQ__KEY_GENERATION = 'n',
-    /* A copy of a record that an operator's retry has discarded. The handler may still have to
-     * replay the step to reach the undos of later steps. */
+    /* A copy of a record that an operator's retry has discarded; see jobq__step_prefers_copy. */
     JOBQ__KEY_DISCARDED = 'd',
 
     /* Keys that the sender of a signal writes. */
@@ -60,12 +59,13 @@ enum {
     JOBQ__KEY_REPORT = 'r'  /* the children's outcomes, once all have ended */
 };
 
+/* Room for a key: the type, name, NUL and 64-bit number. */
 typedef struct {
     char bytes[1 + JOBQ__STEP_NAME_MAX + 1 + 8];
     size_t n;
 } jobq__step_key;
 
-/* Returns a slice of `out`. The name must be valid. */
+/* Builds a key in `out`, and returns its bytes. The name must be valid. */
 jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *name,
                                int64_t number);
 /* Returns the key's type, or 0 if it is malformed. The name points into the key. */
@@ -74,13 +74,14 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 /* ---- records --------------------------------------------------------------------------------- */
 
 /* The record of a step, an undo, or a signal that no wait has consumed. Times are on the store's
- * clock, or 0. A "fence" identifies a run of the job: it increases with each delivery. */
+ * clock, or 0 if unset. A "fence" identifies a run of the job: it grows with each delivery. */
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING includes a function that waits for its next try */
     int64_t position;      /* orders signals, and steps by their first start */
+    /* due_at_ms is when a sleep ends, a wait or call times out, or a function is tried again. */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
-    jobq_step_value value;
+    jobq_step_value value;                   /* the function's result, or the signal's value */
     const char *error_class, *error_message; /* each may be NULL */
 
     /* For a call: */
@@ -114,45 +115,62 @@ typedef struct {
     jobq__step_record record;
 } jobq__stored_step;
 
-/* Returns false unless the attachment has this key type and a readable record. */
-bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out);
-/* Returns the value of one of the attachments, which must be in key order, or an absent slice. */
-jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
-                                      const char *name, int64_t number);
-
-#define JOBQ__COMMIT_NAME "commit" /* the name of every commit step */
-/* The key of the request to run the job's undos, which says why the job ends (undos.h). */
-#define JOBQ__UNDO_REQUEST_KEY "x"
-/* A sleeping job awaits this key, so that no write wakes it early. */
-#define JOBQ__NEVER_WRITTEN_KEY "-"
-
-/* A job that saves progress gets all of its tries again, but the stored count changes only
- * when the run ends. This key has the fence of the last run that saved progress, so that the next
- * worker can correct the count after a crash. */
-#define JOBQ__PROGRESS_KEY "p"
-
-/* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
-#define JOBQ__SIGNAL_USED "used"
-bool jobq__signal_is_used(jobq_slice stored);
-/* Counts the signals, used or not, among a job's attachments. */
-int64_t jobq__signal_count(const jobq_kv *items, size_t count);
+/* ---- writing and reading records ------------------------------------------------------------- */
 
 /* Appends the record, with its checksum. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);
 /* Returns false if the record is unreadable. It points into `stored`. */
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
+/* Decodes an attachment. Returns false unless it has this key type and a readable record. */
+bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out);
+/* Returns the value of one of the attachments, which must be in key order, or an absent slice. */
+jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
+                                      const char *name, int64_t number);
+
+/* ---- fixed names and keys -------------------------------------------------------------------- */
+
+#define JOBQ__COMMIT_NAME "commit" /* the name of every commit step */
+
+/* Written when the job gives up or is cancelled, to make its next run perform the undos. The value
+ * says why the job ends (undos.h). */
+#define JOBQ__UNDO_REQUEST_KEY "x"
+
+/* A sleeping job awaits this key, so that no write wakes it early. */
+#define JOBQ__NEVER_WRITTEN_KEY "-"
+
+/* A job that saves progress gets all of its tries again, but its stored count of failures is reset
+ * only when the run ends. If the worker crashes first, the next one must correct the count. This
+ * key therefore has the fence of the last run that saved progress. */
+#define JOBQ__PROGRESS_KEY "p"
+
+/* ---- signals --------------------------------------------------------------------------------- */
+
+/* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
+#define JOBQ__SIGNAL_USED "used"
+/* Whether a signal's stored value is that marker. */
+bool jobq__signal_is_used(jobq_slice stored);
+/* Counts the signals, used or not, among a job's attachments. */
+int64_t jobq__signal_count(const jobq_kv *items, size_t count);
+
+/* ---- replaying and running steps ------------------------------------------------------------- */
+
 /* Whether the step has failed for good or timed out. */
 bool jobq__step_has_failed(const jobq__step_record *record);
 /* Whether the step has an outcome that a run can replay. */
 bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms);
-/* Chooses between a step's discarded `copy` and its `current` record. Returns true if the copy
- * should be replayed:
+
+/* Suppose that the steps "reserve" and "charge" have succeeded. An operator's retry discards their
+ * records, and "reserve" fails when it is repeated. The charge must now be refunded, but the
+ * handler only reaches that code by replaying the old success of "reserve", from a copy.
+ *
+ * Returns whether to replay that `copy` instead of the step's `current` record:
  *
  *     `current` has succeeded       never
  *     `current` has failed          if `copy` has succeeded
  *     `current` has no outcome yet  always
  */
 bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_record *current);
+
 /* Derives the idempotency key that a step can pass to external services. `generation` is the value
  * of the step's JOBQ__KEY_GENERATION, or absent. The time of the push tells apart two jobs that
  * were given the same id. */
@@ -162,7 +180,9 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
 /* Converts the record to the struct of the public API, except for its field `handle`. */
 jobq_step jobq__step_of_record(const jobq__step_record *record);
 
-/* These return 0 or an error code. `what` is "step" or "signal". */
+/* ---- validating the application's input ------------------------------------------------------ */
+
+/* These return 0 or an error code. `what` is "step" or "signal", for the error message. */
 int jobq__step_check_name(const char *what, const char *name);
 int jobq__step_check_value(const char *what, const char *name, jobq_step_value value,
                            int64_t max_payload);

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of pipes through which the master process captures the output of its children and of
- * the dispatcher (which logs the job results). streams.c opens and closes them, and capture.c reads
- * them.
+ * The pipes through which a worker's master process reads the stdout and stderr of its other
+ * processes: the children, which run jobs, and the dispatcher, which logs the results. The master
+ * forwards only whole lines, so that the text of different processes is not mixed.
  *
- * A job's output should precede the log line about its result. The dispatcher's output is therefore
- * "deferred" until the bytes that were then in the children's pipes (their "backlog") are
- * forwarded.
+ * streams.c opens and closes the pipes, and capture.c reads them. The rest of the worker uses
+ * capture.h.
  */
 #ifndef JOBQ_WORKER_LOG_STREAMS_H
 #define JOBQ_WORKER_LOG_STREAMS_H
@@ -19,46 +18,56 @@
 
 enum {
     JOBQ__CHUNK = 64 * 1024, /* the most bytes per read */
-    JOBQ__CALLER_FDS = 2,    /* the descriptors passed to jobq__capture_wait */
-    JOBQ__OUTPUTS = 3        /* the log, stderr, and the stdout of the children */
+    JOBQ__CALLER_FDS = 2,    /* the master's own descriptors, which end jobq__capture_wait */
+    JOBQ__OUTPUTS = 3        /* where lines go: the log, stderr, and the children's stdout */
 };
 
 /* The read end of one pipe. */
 typedef struct {
-    int fd; /* -1 = unused entry */
-    pid_t pid;
+    int fd;            /* -1 = unused entry */
+    pid_t pid;         /* of the process that writes to it */
     int64_t slot;      /* a child's index, or JOBQ__CAPTURE_DISPATCHER */
     bool is_stderr;    /* otherwise stdout */
-    bool exited;       /* the process has exited */
-    uint64_t sequence; /* creation order */
-    /* The serial number of the child's oldest running job (0 = none) at three moments. Comparing
-     * them shows whether the job that printed a line without a newline has ended. */
-    uint64_t oldest_job_at_poll;       /* just before `polls` was polled */
-    uint64_t oldest_job_at_child_poll; /* just before `child_polls` was polled */
-    uint64_t partial_line_job;         /* when data was last read */
-    size_t backlog;            /* bytes to forward before the dispatcher's deferred output */
-    char job_id[JOBQ_ID_SIZE]; /* of the job that wrote the latest data, or "" */
-    jobq__lines lines;
-    jobq__buf deferred; /* dispatcher output waiting for the children's backlog */
+    bool exited;       /* the process has exited, but its subprocesses may still write */
+    uint64_t sequence; /* creation order; a full table evicts its oldest `exited` stream */
+
+    /* If a job prints "50%" without a newline, the master adds one when that job has ended and the
+     * pipe is empty. To notice the end, it notes the serial number of the child's oldest running
+     * job (0 = none) after each read, and compares it with the number before each poll(). */
+    uint64_t oldest_job_at_poll;       /* before the poll() of jobq__capture.polls */
+    uint64_t oldest_job_at_child_poll; /* before the poll() of jobq__capture.child_polls */
+    uint64_t partial_line_job;         /* after the last read */
+
+    /* A job's output should precede the dispatcher's line about its result. When the dispatcher
+     * writes, the bytes then in a child's pipe become its backlog, and are forwarded first. */
+    size_t backlog;
+    char job_id[JOBQ_ID_SIZE]; /* for the JSON log: the job that wrote the latest data, or "" */
+    jobq__lines lines;         /* buffers the text after the last newline */
+    jobq__buf deferred;        /* the dispatcher's text, held until no child has a backlog */
 } jobq__stream;
 
+/* All pipes of one worker. */
 struct jobq__capture {
-    const jobq__shared *shared;
-    jobq__logger *logger;
+    const jobq__shared *shared; /* shared memory, which shows what each child is running */
+    jobq__logger *logger;       /* owns the outputs */
+
     jobq__stream *streams;
-    struct pollfd *polls;       /* the caller's two descriptors, the streams, the outputs */
-    struct pollfd *child_polls; /* one per stream, to check only the children's pipes */
+    struct pollfd *polls;       /* the main wait: JOBQ__CALLER_FDS, streams, JOBQ__OUTPUTS */
+    struct pollfd *child_polls; /* one per stream, to test which children's pipes are empty */
     size_t count;               /* of `streams`, including unused entries */
-    uint64_t next_sequence;
-    bool has_deferred; /* some dispatcher output is deferred */
-    bool warned;       /* a failure to create pipes has been logged */
-    size_t chunk_size;
-    char chunk[JOBQ__CHUNK];
+    uint64_t next_sequence;     /* for the next new stream */
+    bool has_deferred;          /* some stream has text in `deferred` */
+    bool warned;                /* a failure to create pipes has been logged */
+
+    size_t chunk_size;       /* the bytes to read at once; fewer for a JSON log */
+    char chunk[JOBQ__CHUNK]; /* the buffer for read() */
 };
 
+/* Closes the pipe, discards its buffered text, and marks the entry as unused. */
 void jobq__stream_close(jobq__stream *stream);
+/* Does that for every open stream. */
 void jobq__streams_close_all(jobq__capture *capture);
-/* capture.c: terminates and forwards the partial line. */
+/* Forwards the text after the last newline, if any, as a line of its own. Defined in capture.c. */
 void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream);
 
 #endif

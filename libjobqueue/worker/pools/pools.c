@@ -185,14 +185,14 @@ int jobq_pools_watch(const char *const *paths, size_t count, const char *const *
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
 
-bool jobq__pools_is_watched(void)
+bool jobq__pools_is_reload_mode(void)
 {
     return is_watched;
 }
 
 /* Called before any worker starts. Returns JOBQ_POOLS_SELECTED if this process is to run it. With
  * rolling_restart and no supervisor yet, this process becomes the supervisor instead. */
-int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
+int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out)
 {
     const char *assigned_pool = jobq__channel_open();
 

@@ -12,8 +12,8 @@
  * becomes one, and runs its own command as a single "unnamed" pool. Returns an error code, or:
  * - JOBQ_POOLS_SELECTED: run the worker in this process.
  * - JOBQ_POOLS_ENDED: nothing is left to do, so exit with *code_out. */
-int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out);
+int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out);
 /* Whether this process runs under --reload, so that a supervisor watches its source files. */
-bool jobq__pools_is_watched(void);
+bool jobq__pools_is_reload_mode(void);
 
 #endif

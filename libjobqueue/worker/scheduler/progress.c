@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates reserved jobs in the store without ending them. Such a write is called an interim
- * settlement, and is normally sent with the next exchange (the store call that acknowledges and
- * fetches jobs). There are two kinds:
+ * Stores the progress (such as "40 of 100") and the logs of running jobs, so that operators can see
+ * them. A report takes this path, where `inflight` is the worker's record of a reserved job:
  *
- * - The progress of a running job. jobq__progress_poll copies it from the child's shared memory and
- *   sets progress_dirty. Dirty progress is stored at most once a second. If the job ends first, the
- *   flag progress_unsaved takes the place of progress_dirty.
- * - A write just before a job starts (write_ahead.h), which releases its unique key or reports the
- *   start to its rate limit.
+ * 1. The child process that runs the job writes the report to its "slot" of shared memory.
+ * 2. jobq__progress_poll copies it to inflight->progress, and sets progress_dirty.
+ * 3. At most once a second, jobq__progress_add_settlements adds the dirty progress to the next
+ *    "exchange", the store call that acknowledges and fetches jobs. Each write in that call is a
+ *    "settlement". This one is "interim", because the job stays reserved.
+ * 4. jobq__progress_complete handles the reply, and clears progress_dirty.
  *
- * A job's log lines go into its history when the attempt ends. While the job is running or
- * suspended, they are stored with its progress instead, so that operators can already see them.
+ * If the job ends before step 3, it gets the flag progress_unsaved instead. Its progress is
+ * then stored with its outcome (settlement.c), or by jobq__progress_store_before_retries.
+ *
+ * Steps 3 and 4 also handle the two other interim settlements, which precede a job's start
+ * (write_ahead.h): releasing its unique key, and reporting the start to its rate limit.
  */
 #include "worker/scheduler/progress.h"
 
@@ -28,6 +31,8 @@
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
 /* How often logs are read, and how long a job must have run before its log is stored. */
 enum { LOG_INTERVAL_MS = 500 };
+
+/* ---- marking progress to be written ---------------------------------------------------------- */
 
 static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
@@ -52,6 +57,11 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->progress_dirty_count -= inflight->progress_dirty;
     inflight->progress_dirty = false;
 }
+
+/* ---- collecting logs and reports ------------------------------------------------------------- */
+
+/* A job's log goes into its history when the attempt ends. Until then, the store keeps it inside
+ * the job's progress value. */
 
 /* Returns the child's job with this delivery number (its id in shared memory), or NULL. */
 static jobq__inflight *find_running(const jobq__child_state *child, uint64_t number)
@@ -84,7 +94,8 @@ static void omit_running_logs_after_conflict(jobq__scheduler *scheduler,
 }
 
 /* Copies the log of the child's i-th running job from shared memory. There is no lock, so the copy
- * is discarded if another job has taken over the log meanwhile. */
+ * is discarded if another job has taken over the log meanwhile. A job that has only just started is
+ * skipped, so that short jobs cost no extra write, unless its child has died. */
 static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
                      bool child_died)
 {
@@ -112,7 +123,7 @@ static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__infligh
                                  jobq_batch *batch, jobq__stored_result *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    const bool was_delivered_before = delivery->fence > 1;
+    const bool was_delivered_before = delivery->fence > 1; /* the fence grows per delivery */
     jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
 
     if (encoded.n == 0 && was_delivered_before) {
@@ -131,8 +142,8 @@ static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__infligh
 /* Replaces the log inside inflight->progress, or removes it if log.p is NULL. The store keeps both
  * in one value, so writing the log alone would erase the progress. After an error nothing changes.
  * Returns whether there is any progress to store. */
-static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                jobq_slice log)
+static bool embed_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                  jobq_slice log)
 {
     jobq__stored_result progress = {0};
     jobq_batch batch = {0};
@@ -148,13 +159,13 @@ static bool set_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *infl
 
 /* Updates the progress of an ended attempt. A suspended job (one that waits to be continued) keeps
  * its log there. For any other job the log is removed, because it goes into the history. */
-static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void keep_log_only_if_suspended(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     omit_running_logs_after_conflict(scheduler, inflight);
     if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
-        inflight->progress_unsaved = set_log_in_progress(scheduler, inflight, inflight->log.text);
+        inflight->progress_unsaved = embed_log_in_progress(scheduler, inflight, inflight->log.text);
     else if (inflight->progress_has_log)
-        inflight->progress_unsaved = set_log_in_progress(scheduler, inflight, (jobq_slice){0});
+        inflight->progress_unsaved = embed_log_in_progress(scheduler, inflight, (jobq_slice){0});
 }
 
 /* Copies the new logs and progress reports of the child's jobs. A report that the child is still
@@ -185,6 +196,9 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
     }
 }
 
+/* ---- writing in the next exchange ------------------------------------------------------------ */
+
+/* Fills entry n of the list of settlements with the write `op` (JOBQ_OP_*) for the job. */
 static void add_settlement(jobq__scheduler *scheduler, size_t n, jobq__inflight *inflight,
                            uint8_t op)
 {
@@ -217,7 +231,7 @@ static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
 static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->log.text.p)
-        return set_log_in_progress(scheduler, inflight, inflight->log.text);
+        return embed_log_in_progress(scheduler, inflight, inflight->log.text);
     return inflight->progress.n > 0;
 }
 
@@ -233,6 +247,7 @@ static size_t add_progress(jobq__scheduler *scheduler, size_t n)
     return n;
 }
 
+/* Appends the interim settlements that are due to the n so far, and returns the new count. */
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
 {
     if (scheduler->write_ahead->waiting_jobs > 0)
@@ -242,6 +257,8 @@ size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
         n = add_progress(scheduler, n);
     return n;
 }
+
+/* ---- handling the replies -------------------------------------------------------------------- */
 
 bool jobq__settlement_is_interim(const jobq_settlement *settlement)
 {
@@ -291,12 +308,17 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
         complete_progress_write(scheduler, inflight, settlement->result);
 }
 
+/* ---- writing in a separate store call -------------------------------------------------------- */
+
 static bool has_unsaved_progress(const jobq__inflight *inflight)
 {
     return inflight->progress_unsaved && inflight->progress.n > 0;
 }
 
-/* Stores the last progress of the ended jobs that will be retried, because the next attempt may
+/* Called before the exchange that stores the outcomes of ended jobs. It first brings the log inside
+ * each job's progress up to date (keep_log_only_if_suspended).
+ *
+ * It then stores the last progress of the jobs that will be retried, because the next attempt may
  * depend on it. This is a separate call whose errors are ignored, so that a full store still
  * accepts the retries. */
 void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
@@ -311,7 +333,7 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
          inflight && exchange.settle_count < scheduler->settlements->max;
          inflight = inflight->next) {
         if (inflight->log.text.p)
-            finish_log(scheduler, inflight);
+            keep_log_only_if_suspended(scheduler, inflight);
         if (!has_unsaved_progress(inflight) || !jobq__settlement_is_due(scheduler, inflight))
             continue;
         jobq__jobs_decide(scheduler, inflight); /* the retry policy sets `disposition` */
@@ -320,10 +342,13 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
     }
     if (exchange.settle_count == 0)
         return;
+
     jobq__batch_reset(exchange.out);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__store_exchange(scheduler->store, &exchange) < 0)
         return;
+
+    /* Only the progress of a job whose row was locked remains to be stored. */
     for (size_t i = 0; i < exchange.settle_count; i++)
         scheduler->settlements->jobs[i]->progress_unsaved = exchange.settle[i].result == JOBQ_EBUSY;
 }
@@ -350,12 +375,16 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__batch_reset(&scheduler->scratch);
     if (jobq__store_exchange(scheduler->store, &exchange) < 0)
         return 0;
+    /* Every reply also shows whether there is a new pause, restart or cancel request. */
     jobq__control_record_version(scheduler, exchange.control_version);
     jobq__progress_complete(scheduler, inflight, scheduler->settlements->items);
     return scheduler->settlements->items[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
 
-/* Tells the scheduler's loop when progress must next be written, where 0 means never. */
+/* ---- the next write -------------------------------------------------------------------------- */
+
+/* Tells the scheduler's loop when progress must next be written. 0 means never, so a real deadline
+ * is at least JOBQ__DUE_NOW (1). */
 void jobq__progress_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;

@@ -1,18 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Records the queues in which a worker may have reserved jobs, so that no operation has to search
--- for them. Also schedules maintenance of these queues for the time when the worker's lease would
--- expire.
+-- for them. It also schedules maintenance of these queues for when the worker's lease would expire,
+-- so that its jobs are recovered if it dies. Each heartbeat runs this script again.
 --
--- The sorted sets :active_queues, :due, :queues and :route_checks are maintenance schedules. Each
--- member is scored by when it must next be checked (claim_maintenance.lua).
+-- A maintenance schedule is a sorted set, scored by when each member must next be checked
+-- (claim_maintenance.lua):
+--
+--   :active_queues  queues that have workers, to notice when the last one is gone
+--   :due            queues, to recover the jobs of expired leases and make delayed jobs ready
+--   :queues         all queues, for cleanup such as deleting the unused ones
+--   :route_checks   on a Cluster, the entries that map a job's id to its queue, to drop stale ones
 --
 --   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1]    worker id
 --   ARGV[2]    milliseconds until the worker's lease expires
 --   ARGV[3..]  queue names
 --
--- Returns 1 if store-wide maintenance work is more than a minute overdue, otherwise 0.
+-- Returns 1 if maintenance is more than a minute overdue, so that this worker should run it, and
+-- otherwise 0.
 
 --- @include "includes/base"
 
@@ -24,9 +30,9 @@ for i = 3, #ARGV do
     local name = ARGV[i]
     call('SADD', key, name)
     call('ZADD', PREFIX .. ':active_queues', now + lease_ms, name)
-    call('ZADD', PREFIX .. ':due', 'LT', now + lease_ms, name)
+    call('ZADD', PREFIX .. ':due', 'LT', now + lease_ms, name) -- LT keeps an earlier time
 end
-call('PEXPIRE', key, lease_ms + HOUR_MS)
+call('PEXPIRE', key, lease_ms + HOUR_MS) -- a worker that crashes cannot delete its set
 
 for _, schedule in ipairs({':due', ':queues', ':route_checks'}) do
     if call('ZCOUNT', PREFIX .. schedule, '-inf', now - MINUTE_MS) > 0 then
