@@ -199,7 +199,7 @@ void jobq_queue_free(jobq_queue *queue)
         return;
     if (queue->store) {
         jobq__queue_flush_metrics(queue);
-        jobq__queue_release_idle_lease(queue);
+        jobq__queue_release_spare_worker(queue);
     }
     jobq_queue_free(queue->saved_original);
     jobq__heartbeat_list_release(queue->heartbeats);
@@ -242,20 +242,21 @@ void jobq__queue_flush_metrics(jobq_queue *queue)
     }
 }
 
-/* jobq_queue_reserve registers its caller as a worker, and keeps that registration (the idle lease)
+/* jobq_queue_reserve registers its caller as a worker, and keeps that registration (spare_worker)
  * for the next call. This deletes the registration, unless it has expired or belongs to the parent
  * of a forked process. Errors are ignored, because the registration expires anyway. */
-void jobq__queue_release_idle_lease(jobq_queue *queue)
+void jobq__queue_release_spare_worker(jobq_queue *queue)
 {
     struct jobq_error saved;
 
-    if (queue->idle_lease.id[0] && queue->idle_lease.fork_generation == jobq__fork_generation() &&
-        jobq__clock_mono_ms() < queue->idle_lease.until_mono_ms) {
+    if (queue->spare_worker.id[0] &&
+        queue->spare_worker.fork_generation == jobq__fork_generation() &&
+        jobq__clock_mono_ms() < queue->spare_worker.until_mono_ms) {
         jobq__error_save(&saved);
-        jobq__store_deregister(queue->store, jobq__slice_text(queue->idle_lease.id));
+        jobq__store_deregister(queue->store, jobq__slice_text(queue->spare_worker.id));
         jobq__error_restore(&saved);
     }
-    queue->idle_lease.id[0] = '\0';
+    queue->spare_worker.id[0] = '\0';
 }
 
 void jobq_queue_disconnect(jobq_queue *queue)
@@ -263,7 +264,7 @@ void jobq_queue_disconnect(jobq_queue *queue)
     if (!queue)
         return;
     jobq__queue_flush_metrics(queue);
-    jobq__queue_release_idle_lease(queue);
+    jobq__queue_release_spare_worker(queue);
     jobq__store_disconnect(queue->store);
 }
 

@@ -50,12 +50,12 @@ enum {
 };
 
 /* jobq_queue_reserve registers its caller in the store as a worker with a lease. While that
- * registration holds no job, it is idle, and the next call reuses it. */
+ * registration holds no job, it is spare, and the next call reuses it. */
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
     int64_t fork_generation; /* jobq__fork_generation() in the process that created it */
-} jobq__idle_lease;
+} jobq__spare_worker;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
@@ -79,7 +79,7 @@ struct jobq_queue {
     jobq_batch batch; /* reusable memory for the records that a store call returns */
     jobq_push *items; /* reusable buffer for jobq_queue_push_many */
     size_t item_capacity;
-    jobq__idle_lease idle_lease;
+    jobq__spare_worker spare_worker;
     jobq__heartbeat_list *heartbeats; /* created on first use */
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
@@ -103,8 +103,8 @@ static inline int64_t *jobq__counters_of(jobq_queue *queue)
     return queue->parent ? queue->parent->counters : queue->counters;
 }
 
-/* Deregisters the idle lease if this process created it. Errors are ignored. */
-void jobq__queue_release_idle_lease(jobq_queue *queue);
+/* Deregisters the spare worker record if this process created it. Errors are ignored. */
+void jobq__queue_release_spare_worker(jobq_queue *queue);
 
 /* The first function flushes metrics if a flush is due; the second flushes all of them now. Errors
  * are ignored. */

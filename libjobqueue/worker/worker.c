@@ -234,7 +234,7 @@ void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
 /* Declares whether the caller runs the `failed` callbacks of dead jobs. */
 void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks)
 {
-    worker->runs_hooks = runs_hooks;
+    worker->runs_failure_hooks = runs_hooks;
 }
 
 int jobq_worker_listen(jobq_worker *worker, const char *event)
@@ -264,7 +264,7 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
     if (hooks->size != sizeof(*hooks))
         return jobq__error_set(JOBQ_EINVAL, "hooks->size is %zu, but this library expects %zu",
                                hooks->size, sizeof(*hooks));
-    worker->hooks = *hooks;
+    worker->callbacks = *hooks;
     return 0;
 }
 

@@ -9,12 +9,17 @@
 #include "core/job/info.h"
 #include "core/queue.h"
 
-/* Sets `blocked_by` and `blocked_until_ms` of blocked jobs that are all in the same queue. It takes
- * one read, or none if no job is blocked. Returns 0 or an error code. */
+/* Finds out why each blocked job among `infos` waits, and until when, and sets its `blocked_by` and
+ * `blocked_until_ms`. The jobs must all be in the same queue. This takes one store read, or none if
+ * no job is blocked. Returns 0 or an error code. */
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
-/* If the queue has blocked jobs and no live worker, raises *age_ms to the time for which the first
- * of those jobs has waited. Returns 0 or an error code. */
+/* Corrects the statistic "age of the oldest ready job" (*age_ms) if no live worker serves the queue
+ * `name`, whose job counts are `counts`.
+ *
+ * Only workers make blocked jobs ready. Such a queue could thus have 1000 blocked jobs and report
+ * an age of 0, which would trigger no alert. The age is therefore raised to the time for which the
+ * first blocked job has waited. Returns 0 or an error code. */
 int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
                            int64_t *age_ms);
 

@@ -43,7 +43,7 @@ static void write_notice(jobq__txn *txn, void *user_data)
 
 /* Stores a framework's notice, or deletes it if `notice` is NULL. Workers call this for each failed
  * job, so it reads first, and takes the lock for a write only if the notice has changed. */
-int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice)
+int jobq__external_records_set_notice(jobq__store *store, const char *framework, const char *notice)
 {
     jobq_kv item = {0};
     jobq_slice stored;
@@ -231,8 +231,8 @@ bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
                              jobq__slice_text(eraser->framework));
 }
 
-/* Whether jobq__eraser_notify must follow the job's deletion, for example to release its locks. */
-bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
+/* Whether jobq__eraser_clean_up must follow the job's deletion. */
+bool jobq__eraser_must_clean_up(jobq__action_run *run, const jobq_info *job)
 {
     const jobq_record *record = job->record;
 
@@ -244,7 +244,7 @@ bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
     return record->state != JOBQ_DEAD || jobq__id_set_has(&run->jobs_with_erased_hook, record->id);
 }
 
-void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)
+void jobq__eraser_clean_up(jobq__action_run *run, const jobq_info *deleted_job)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
     char problem[JOBQ_SKIP_REASON_SIZE] = "";

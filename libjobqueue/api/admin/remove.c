@@ -425,7 +425,7 @@ static int delete_and_notify(removal_state *removal, const jobq_info *job)
     if (deleted <= 0)
         return (int)deleted;
     removal->found.changed++;
-    jobq__eraser_notify(removal->run, job);
+    jobq__eraser_clean_up(removal->run, job);
     return jobq__action_add_affected(removal->run, deleted);
 }
 
@@ -479,7 +479,7 @@ static int visit_job(void *context, const jobq_info *job)
         return visit_reserved(removal, job->record);
     if (!removal->is_cancel && is_dry_run(removal))
         return preview_deletion(removal, job->record);
-    if (removal->run->is_erasure && jobq__eraser_needs_notice(removal->run, job))
+    if (removal->run->is_erasure && jobq__eraser_must_clean_up(removal->run, job))
         return delete_and_notify(removal, job);
     return remove_job(removal, job->record);
 }

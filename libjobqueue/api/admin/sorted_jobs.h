@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Collects jobs from the listings of a queue, and returns them in push order. The first pages stay
- * in memory. Of later jobs only the id is kept, and each is read again when it is returned.
+ * Sorts a queue's jobs into the order of their pushes, so that copy.c can preserve that order in
+ * another store. A store lists jobs page by page, and in other orders.
+ *
+ * Pass every page to jobq__sorted_jobs_add, then call jobq__sorted_jobs_next until it returns no
+ * job. To limit memory, only the first pages are kept whole. Of later jobs, only the id and sort
+ * key are kept, and each job is read from the store again when its turn comes.
  */
 #ifndef JOBQ_API_ADMIN_SORTED_JOBS_H
 #define JOBQ_API_ADMIN_SORTED_JOBS_H
@@ -12,14 +16,18 @@
 typedef struct {
     jobq__store *store;
     jobq_slice queue;
+
     jobq__buf entries; /* an array with the id and sort key of each job */
     jobq__buf pages;   /* an array of jobq_batch: the pages that stay in memory */
     jobq_batch ids;    /* the memory of the entries' ids */
     size_t page_bytes; /* the estimated size of `pages` */
     size_t position;   /* the index of the next entry to return */
+
+    /* The job that was added last. It is compared with the next one, to keep the two in order even
+     * if the store's clock was set back between their pushes. */
     struct {
         int64_t pushed_at_ms, available_at_ms, sequence;
-    } last; /* the job that was added last */
+    } last;
 } jobq__sorted_jobs;
 
 /* Adds the selected jobs of a page. It may take over the page's memory and leave the page empty. */

@@ -261,18 +261,18 @@ static int store_settlement(jobq__reservation *res, jobq_settlement *settlement,
 }
 
 /* Hands the worker record back to the queue handle, so that the next reservation need not register
- * a new one. The handle keeps one such record, in `idle_lease`. */
+ * a new one. The handle keeps one such record, in `spare_worker`. */
 static void keep_worker_record_as_spare(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;
 
     if (!res->worker_id[0])
         return;
-    jobq__queue_release_idle_lease(queue);
-    memcpy(queue->idle_lease.id, res->worker_id, sizeof(res->worker_id));
-    queue->idle_lease.lease_ms = res->lease_ms;
-    queue->idle_lease.until_mono_ms = res->until_mono_ms;
-    queue->idle_lease.fork_generation = jobq__fork_generation();
+    jobq__queue_release_spare_worker(queue);
+    memcpy(queue->spare_worker.id, res->worker_id, sizeof(res->worker_id));
+    queue->spare_worker.lease_ms = res->lease_ms;
+    queue->spare_worker.until_mono_ms = res->until_mono_ms;
+    queue->spare_worker.fork_generation = jobq__fork_generation();
     res->worker_id[0] = '\0';
 }
 

@@ -12,12 +12,10 @@
  *    is subject to a limit is "blocked" until the coordinator "admits" it.
  * 5. It marks the job as running, so that an expired lease counts as a crash.
  *
- * To "settle" a reserved job is to store what becomes of it (its "disposition"). An "exchange" is
- * the store call that settles jobs, fetches jobs, or both.
- *
- * In the store, a lease belongs to a worker record. Each reservation gets its own, so that an
- * expired lease affects only that job. Jobs are fetched under the handle's spare record, the "idle
- * lease", which passes to the reservation in step 5.
+ * In the store, a lease belongs to a worker and covers all its jobs. Here each job needs a lease of
+ * its own, so each reservation is registered as a separate worker. The handle (`jobq_queue`, which
+ * serves any number of named queues) keeps one spare worker record for that purpose. Jobs are
+ * fetched in its name, and step 5 hands it over to the reservation.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -40,7 +38,7 @@
 enum {
     LEASE_MIN_MS = 100,
     LEASE_MAX_MS = 86400000,
-    MAINTAIN_LIMIT = 1000,
+    MAINTAIN_LIMIT = 1000, /* the batch size of one maintenance call */
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000,
@@ -50,11 +48,11 @@ enum {
 /* The state of one call of jobq_queue_reserve. */
 typedef struct {
     jobq_queue *queue;
-    jobq__reservation *res;
+    jobq__reservation *res;   /* receives the fetched job */
     const jobq_slice *queues; /* the requested queues */
     size_t count;
-    jobq_slice *active; /* the requested queues that are not paused */
-    size_t active_count;
+    jobq_slice *unpaused; /* the requested queues that are not paused */
+    size_t unpaused_count;
     int64_t lease_ms;
     bool maintained; /* maintenance has run in this call */
 
@@ -73,43 +71,45 @@ typedef struct {
     jobq__disposition block_disposition; /* what to store if must_block is set */
 } fetch_findings;
 
-/* Ensures that the handle has an idle worker record with at least half of its lease left. */
-static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
+/* Ensures that the handle has a spare worker record with at least half of its lease left. */
+static int ensure_spare_worker(jobq_queue *queue, int64_t lease_ms)
 {
-    jobq__idle_lease *idle_lease = &queue->idle_lease;
+    jobq__spare_worker *spare = &queue->spare_worker;
     int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
     int rc;
 
-    if (!idle_lease->id[0] || idle_lease->fork_generation != generation) {
-        jobq__id_new_worker(idle_lease->id);
-        idle_lease->fork_generation = generation;
-    } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
+    /* An empty id means that there is no record. One from before a fork belongs to the parent. */
+    if (!spare->id[0] || spare->fork_generation != generation) {
+        jobq__id_new_worker(spare->id);
+        spare->fork_generation = generation;
+    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
 
-    rc = jobq__reservation_renew(queue, idle_lease->id, lease_ms, NULL);
-    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
-        idle_lease->id[0] = '\0';
+    rc = jobq__reservation_renew(queue, spare->id, lease_ms, NULL);
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare record is simply recreated */
+        spare->id[0] = '\0';
         return rc;
     }
-    idle_lease->lease_ms = lease_ms;
-    idle_lease->until_mono_ms = now + lease_ms;
+    spare->lease_ms = lease_ms;
+    spare->until_mono_ms = now + lease_ms;
     return 0;
 }
 
 /* ---- lost replies ---------------------------------------------------------------------------- */
 
-/* Call after an error that may have left a job reserved under the idle worker record, although the
+/* Call after an error that may have left a job reserved under the spare worker record, although the
  * caller never received it. The handle stops using that record, and the next jobq_queue_reserve
  * requeues its jobs (requeue_in_doubt). */
-static void mark_lease_in_doubt(jobq_queue *queue)
+static void mark_worker_in_doubt(jobq_queue *queue)
 {
-    memcpy(queue->in_doubt_worker, queue->idle_lease.id, sizeof(queue->in_doubt_worker));
-    queue->idle_lease.id[0] = '\0';
+    memcpy(queue->in_doubt_worker, queue->spare_worker.id, sizeof(queue->in_doubt_worker));
+    queue->spare_worker.id[0] = '\0';
 }
 
-/* Requeues the jobs of the record that mark_lease_in_doubt has set aside, and deletes the
- * record. */
+/* Requeues the jobs of the record that mark_worker_in_doubt has set aside, if any, and deletes the
+ * record. An "exchange" is the store call that fetches jobs, "settles" reserved ones (stores what
+ * becomes of them), or does both. */
 static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
     jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
@@ -135,8 +135,8 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
         return jobq__count_if_failed(queue, rc);
 
     queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
-    jobq__store_deregister(queue->store,
-                           exchange.worker); /* best effort: the record expires anyway */
+    /* An error is ignored, because the record expires anyway. */
+    jobq__store_deregister(queue->store, exchange.worker);
     queue->in_doubt_worker[0] = '\0';
     return 0;
 }
@@ -173,7 +173,7 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
 
         /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
          * its lease, so its jobs must not be rescued. */
-        rc = ensure_idle_lease(queue, ctx->lease_ms);
+        rc = ensure_spare_worker(queue, ctx->lease_ms);
         if (rc < 0)
             return rc;
         if (jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
@@ -227,13 +227,15 @@ static int apply_limits_and_coordinate(jobq_queue *queue, const jobq_exchange *f
                                        fetch_findings *findings)
 {
     const jobq_record *record = fetch->out->first;
-    int rc = jobq__mark_held_jobs(queue->store, fetch); /* marks the record, for must_block */
+    /* A pause or limit may apply to only some jobs, such as those named SendMail. This notes in the
+     * record whether one applies, for must_block. */
+    int rc = jobq__mark_held_jobs(queue->store, fetch);
 
     rc = rc < 0 ? rc : jobq__coordinate_after_fetch(queue, fetch);
     findings->fetch_again = rc > 0;
     findings->must_block = record && must_block(fetch, record);
     if (rc < 0 && record)
-        mark_lease_in_doubt(queue);
+        mark_worker_in_doubt(queue);
     return rc < 0 ? rc : 0;
 }
 
@@ -282,7 +284,8 @@ static int receive_job(reserve_context *ctx, fetch_findings *findings)
         jobq__metrics_count_push(&queue->metrics, record->queue, record->enqueued_at_ms,
                                  ctx->now_ms);
 
-    /* A job that completes a step gets its tries back, but a crash may have lost that reset. */
+    /* A job gets its tries back when its handler completes a durable step. If that run then
+     * crashed, the fetched counters do not show the reset yet. */
     jobq__steps_correct_counters(queue->store, record, &record->counters);
     findings->block_disposition = jobq__block_disposition(record);
     return fill_reservation(ctx->res, record, ctx->now_ms);
@@ -292,10 +295,10 @@ static int receive_job(reserve_context *ctx, fetch_findings *findings)
 static int fetch_job(reserve_context *ctx, fetch_findings *findings)
 {
     jobq_queue *queue = ctx->queue;
-    jobq_exchange exchange = {.worker = jobq__slice_text(queue->idle_lease.id),
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->spare_worker.id),
                               .lease_ms = ctx->lease_ms,
-                              .queues = ctx->active,
-                              .queue_count = ctx->active_count,
+                              .queues = ctx->unpaused,
+                              .queue_count = ctx->unpaused_count,
                               .want = 1,
                               .want_rescued = 1, /* it may be the job of a dead worker */
                               .want_bytes = 1,   /* the first job is returned whatever its size */
@@ -303,7 +306,8 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
     int rc;
 
     jobq__batch_reset(&queue->batch);
-    exchange.status = jobq_batch_alloc(&queue->batch, ctx->active_count * sizeof(*exchange.status));
+    exchange.status =
+        jobq_batch_alloc(&queue->batch, ctx->unpaused_count * sizeof(*exchange.status));
     if (!exchange.status)
         return jobq__error_nomem();
 
@@ -313,7 +317,7 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
          * so, this applies the push and fetches again. */
         rc = jobq__deferred_refetch(queue->store, &exchange);
         if (rc < 0)
-            mark_lease_in_doubt(queue);
+            mark_worker_in_doubt(queue);
     }
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
@@ -321,7 +325,7 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
     findings->maintenance_overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
-            mark_lease_in_doubt(queue);
+            mark_worker_in_doubt(queue);
         return rc;
     }
 
@@ -330,22 +334,25 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
         return rc;
     rc = receive_job(ctx, findings);
     if (rc < 0)
-        mark_lease_in_doubt(queue);
+        mark_worker_in_doubt(queue);
     return rc < 0 ? rc : 1;
 }
 
 /* ---- starting or rejecting the fetched job --------------------------------------------------- */
 
-/* Transfers the idle worker record to the reservation and marks the job as running. Returns 1 or an
- * error code. */
+/* A rejected job is settled here, without reaching the caller. Its "disposition" is the decision,
+ * such as to requeue it or to mark it dead, and a "settlement" is the store request for that. */
+
+/* Transfers the spare worker record to the reservation and marks the job as running. Returns 1 or
+ * an error code. */
 static int mark_running(reserve_context *ctx)
 {
     jobq__reservation *res = ctx->res;
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    memcpy(res->worker_id, ctx->queue->idle_lease.id, sizeof(res->worker_id));
-    ctx->queue->idle_lease.id[0] = '\0';
+    memcpy(res->worker_id, ctx->queue->spare_worker.id, sizeof(res->worker_id));
+    ctx->queue->spare_worker.id[0] = '\0'; /* the handle has no spare record now */
     rc = jobq__reservation_renew(ctx->queue, res->worker_id, res->lease_ms, &res->job.token);
     res->until_mono_ms = now + res->lease_ms;
     if (rc == JOBQ_ELEASE)
@@ -371,26 +378,27 @@ static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *reje
                            0);
     if (rejection->result_error)
         jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
-    if (!rejection->decided)
+    if (!rejection->decided) /* the retry policy chooses the disposition */
         jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
                                  &rejection->disposition);
     return false;
 }
 
-/* Sends a settlement under the idle worker record. After an error, the job must not be delivered
+/* Sends a settlement under the spare worker record. After an error, the job must not be delivered
  * and may still be reserved. */
 static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
 {
     const int rc = jobq__count_if_failed(
-        ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->idle_lease.id, settlement));
+        ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->spare_worker.id, settlement));
 
     if (rc < 0)
-        mark_lease_in_doubt(ctx->queue);
+        mark_worker_in_doubt(ctx->queue);
     return rc < 0 ? rc : 0;
 }
 
-/* Sends JOBQ_OP_FREE_KEY or JOBQ_OP_STARTED, which are settlements that leave the job reserved.
- * Returns 1 if the job may proceed, 0 if its lease was lost, or an error code. */
+/* Makes a write that must precede the job's start: JOBQ_OP_FREE_KEY or JOBQ_OP_STARTED. It is sent
+ * as a settlement, but the job stays reserved. Returns 1 if the job may proceed, 0 if its lease was
+ * lost, or an error code. */
 static int write_before_start(reserve_context *ctx, uint8_t op)
 {
     const jobq_job *job = &ctx->res->job;
@@ -402,7 +410,7 @@ static int write_before_start(reserve_context *ctx, uint8_t op)
     rc = send_settlement(ctx, &settlement);
     if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
         rc = jobq__reservation_error(job, settlement.result);
-        mark_lease_in_doubt(ctx->queue);
+        mark_worker_in_doubt(ctx->queue);
     }
     return rc < 0 ? rc : settlement.result == 0;
 }
@@ -434,13 +442,14 @@ static int settle_undelivered(reserve_context *ctx, const jobq__disposition *dec
     jobq__reservation *res = ctx->res;
     jobq_settlement settlement;
     jobq__disposition disposition = *decided;
-    int rc = jobq__reservation_review_undos(res, ctx->queue->idle_lease.id, &outcome, &disposition);
+    int rc =
+        jobq__reservation_review_undos(res, ctx->queue->spare_worker.id, &outcome, &disposition);
 
     if (rc < 0) {
-        mark_lease_in_doubt(ctx->queue);
+        mark_worker_in_doubt(ctx->queue);
         return rc;
     }
-    jobq__reservation_settlement(res, ctx->queue->idle_lease.id, outcome, &disposition,
+    jobq__reservation_settlement(res, ctx->queue->spare_worker.id, outcome, &disposition,
                                  &settlement);
     rc = send_settlement(ctx, &settlement);
     if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
@@ -460,10 +469,10 @@ static bool is_paused(const jobq_queue *queue, jobq_slice name)
 
 static void exclude_paused(reserve_context *ctx)
 {
-    ctx->active_count = 0;
+    ctx->unpaused_count = 0;
     for (size_t i = 0; i < ctx->count; i++)
         if (!is_paused(ctx->queue, ctx->queues[i]))
-            ctx->active[ctx->active_count++] = ctx->queues[i];
+            ctx->unpaused[ctx->unpaused_count++] = ctx->queues[i];
 }
 
 /* Selects the queues that are not paused, and returns 1 if there are any. Exchanges normally report
@@ -473,14 +482,14 @@ static int choose_queues(reserve_context *ctx)
     int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     exclude_paused(ctx);
-    if (rc == 0 && ctx->active_count == 0) {
+    if (rc == 0 && ctx->unpaused_count == 0) {
         rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
         exclude_paused(ctx);
     }
     /* A paused process keeps renewing its record, so that it stays in the list of workers. */
     if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue))
-        rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
-    return rc < 0 ? rc : ctx->active_count > 0;
+        rc = ensure_spare_worker(ctx->queue, ctx->lease_ms);
+    return rc < 0 ? rc : ctx->unpaused_count > 0;
 }
 
 /* Checks the pauses again, because the fetch may have reported a new one. Returns 1 if the fetched
@@ -490,7 +499,7 @@ static int is_paused_now(reserve_context *ctx)
     const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     if (rc < 0)
-        mark_lease_in_doubt(ctx->queue);
+        mark_worker_in_doubt(ctx->queue);
     return rc < 0 ? rc : is_paused(ctx->queue, ctx->res->job.queue);
 }
 
@@ -503,9 +512,11 @@ static int requeue_job(reserve_context *ctx)
     return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Makes the fetched job wait until its limits admit it. If it was never admitted, the ready jobs
- * behind it probably must wait too, so they are blocked in batches instead of one per fetch.
- * Returns 0 or an error code. */
+/* Makes the fetched job wait until its limits admit it. Returns 0 or an error code.
+ *
+ * Suppose that a limit is set on a queue that already has 10000 ready jobs. None of them has been
+ * admitted (`admission` is 0), and blocking one per fetch would be slow. After meeting such a job,
+ * this function therefore blocks the ones behind it in batches. */
 static int block_job(reserve_context *ctx, const jobq__disposition *disposition)
 {
     jobq_queue *queue = ctx->queue;
@@ -513,14 +524,14 @@ static int block_job(reserve_context *ctx, const jobq__disposition *disposition)
     bool has_more = rc == 0 && !ctx->res->admission;
 
     while (has_more) {
-        rc = ensure_idle_lease(queue, ctx->lease_ms);
+        rc = ensure_spare_worker(queue, ctx->lease_ms);
         if (rc == 0)
-            rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
+            rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->spare_worker.id),
                                         ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
         has_more = rc > 0;
     }
-    if (rc < 0 && queue->idle_lease.id[0])
-        mark_lease_in_doubt(queue);
+    if (rc < 0 && queue->spare_worker.id[0]) /* unless the record has been given up already */
+        mark_worker_in_doubt(queue);
     return rc;
 }
 
@@ -536,6 +547,7 @@ static int deliver_or_settle(reserve_context *ctx, const fetch_findings *finding
         return paused;
     if (paused || findings->fetch_again)
         return requeue_job(ctx);
+    /* Reject the job if its flow forbids the start, or its own state does. */
     if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
                                 &ctx->res->job.counters, &rejection) ||
         !run_start_checks(ctx->res, &rejection))
@@ -549,7 +561,7 @@ static int deliver_or_settle(reserve_context *ctx, const fetch_findings *finding
 /* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
 static bool may_have_resumed(const reserve_context *ctx)
 {
-    return ctx->active_count > 0 && ctx->active_count < ctx->count &&
+    return ctx->unpaused_count > 0 && ctx->unpaused_count < ctx->count &&
            ctx->control_version != ctx->queue->pauses.control_version;
 }
 
@@ -561,7 +573,7 @@ static int fetch_unpaused_job(reserve_context *ctx, fetch_findings *findings)
 
     if (has_queues <= 0)
         return has_queues;
-    rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
+    rc = ensure_spare_worker(ctx->queue, ctx->lease_ms);
     return rc < 0 ? rc : fetch_job(ctx, findings);
 }
 
@@ -578,10 +590,12 @@ static int fetch_deliverable_job(reserve_context *ctx)
         bool was_blocked = false;
         int delivered;
 
+        /* The fetch has skipped a paused queue, which may have been resumed since. */
         if (fetched == 0 && !retried_after_resume && may_have_resumed(ctx)) {
             retried_after_resume = true;
             continue;
         }
+        /* The coordinator may have made a job ready. It could keep doing so, hence the limit. */
         if (findings.fetch_again && ++refetches > MAX_REFETCHES)
             findings.fetch_again = false;
         if (fetched == 0 && findings.fetch_again)
@@ -663,7 +677,7 @@ static int init_queue_list(reserve_context *ctx, const char *const *names, size_
     }
     ctx->queues = slices;
     ctx->count = count ? count : 1;
-    ctx->active = slices + ctx->count;
+    ctx->unpaused = slices + ctx->count;
     return rc;
 }
 

@@ -224,8 +224,8 @@ static int refuse_batch_retries(operation_call *call)
 static int note_external_records(operation_call *call)
 {
     return jobq__count_if_failed(
-        call->handle,
-        jobq__external_records_note(call->handle->store, call->name.string, call->reason.string));
+        call->handle, jobq__external_records_set_notice(call->handle->store, call->name.string,
+                                                        call->reason.string));
 }
 
 /* Tells whether a search of the jobs that finished within the last `duration` can be complete. A

@@ -6,21 +6,23 @@
  * not repeat it. An undo is a function that reverses a step when its job gives up, like a
  * compensation in a saga.
  *
- * The binding begins the step, calls the application's function, and reports the outcome with
- * jobq_job_step_done or jobq_job_step_failed. In between, the function may store a "checkpoint", a
- * cursor from which the next try continues. A failure suspends the job until the step's backoff has
- * passed. A try that was cut short by a crash or timeout (an "interruption") is counted by the next
- * run.
+ * The binding (the PHP or Python extension) starts a try, and calls the application's function. The
+ * sections of this file follow what can happen next:
  *
- * To "suspend" a job is to end its run and put it back in the queue without using an attempt.
- * job->fence is a number that identifies the current run.
+ * - The function stores a "checkpoint": a cursor, such as a row number, from which a later try
+ *   continues.
+ * - It returns, and its result is stored.
+ * - It throws. The job is then "suspended" for the step's backoff: its run ends, and it goes back
+ *   to the queue without using one of its own tries.
+ * - A crash or timeout cuts it short. The next run counts this "interruption" as a failure when it
+ *   starts the next try.
  *
  * Three types describe a step:
  *
  * - jobq__step_record is what the store keeps. jobq__steps_write stores it. That counts as progress
  *   and resets the job's own tries and timeout, unless the write is marked `makes_no_progress`.
  * - jobq__begun_step is this run's state of the step, including its current record.
- * - jobq_step is the copy that the binding (the PHP or Python extension) sees.
+ * - jobq_step is the copy that the binding sees.
  */
 #include "api/steps/function.h"
 
@@ -56,6 +58,8 @@ void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out)
     *step_out = jobq__step_of_record(&begun->record);
     step_out->handle = begun->handle;
 }
+
+/* ---- checkpoints ----------------------------------------------------------------------------- */
 
 /* Makes `record` the step's record in memory, with its own copy of the caller's cursor. The copy is
  * needed because a later failure is stored together with the last checkpoint. */
@@ -130,6 +134,8 @@ static bool report_if_suspended(const jobq_job *job, jobq_step *step)
     return true;
 }
 
+/* ---- results --------------------------------------------------------------------------------- */
+
 /* Stores the step or undo as done. `reason` is NULL, or says why the function's result could not be
  * kept. The result of an undo is ignored. */
 static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, const char *reason)
@@ -149,7 +155,7 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
     record.state = JOBQ_STEP_DONE;
     if (is_undo(begun)) {
         record.value = (jobq_step_value){0};
-        record.done_in_fence = job->fence;
+        record.done_in_fence = job->fence; /* the fence is the number of the current run */
     } else {
         record.value = result;
         record.error_class = reason ? "result_lost" : NULL;
@@ -182,6 +188,8 @@ int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char
     return store_result(job, step, (jobq_step_value){0}, text);
 }
 
+/* ---- failures -------------------------------------------------------------------------------- */
+
 /* Returns the backoff after that many failures, or -1 if the step is not retried. */
 static int64_t retry_delay(const jobq_job *job, const jobq__policy *policy, int64_t failures)
 {
@@ -193,6 +201,8 @@ static int64_t retry_delay(const jobq_job *job, const jobq__policy *policy, int6
     return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
 }
 
+/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
+ * Order.php:12`. The job owns the strings. */
 jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
                                       const jobq_step_failure *failure)
 {
@@ -215,6 +225,7 @@ static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *f
                                  strcmp(failure->error_class, "timed_out") == 0);
 }
 
+/* Counts a failed try in `record` and keeps its error. `is_final` means that no retry follows. */
 static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
                                jobq__job_error error, bool is_final)
 {
@@ -222,7 +233,7 @@ static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
     record->error_message = job->policy.error_class_only ? "" : error.message.p;
     record->error_where = error.where.p;
     record->error_trace = job->policy.error_class_only ? "" : error.trace.p;
-    record->failed_in_fence = job->fence;
+    record->failed_in_fence = job->fence; /* the number of the current run */
     record->failures++;
     if (is_final) {
         record->state = JOBQ_STEP_FAILED;
@@ -246,7 +257,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     int rc;
 
     set_failure_fields(job, &record, error, /* is_final */ !will_retry);
-    record.is_started = false;
+    record.is_started = false; /* or the next run could count this try again, as interrupted */
     record.error_code = failure->code;
     if (will_retry) {
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
@@ -286,6 +297,8 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
     return rc < 0 ? rc : store_failure(job, begun, failure, step);
 }
 
+/* ---- interruptions --------------------------------------------------------------------------- */
+
 /* Returns why the previous run ended, from the last entry in the job's history that is not a
  * release. The default is a crash, because a worker that died may have left no entry. The strings
  * are in job->scratch. */
@@ -305,7 +318,8 @@ static jobq_step_failure read_interruption(jobq_job *job)
     return failure;
 }
 
-/* Counts the try that an earlier run could not finish. Its backoff has already passed. */
+/* Counts the try that an earlier run could not finish as a failure. The job has already waited
+ * between the two runs, so no further backoff applies. */
 static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
 {
     const jobq_step_failure failure = read_interruption(job);
@@ -324,6 +338,8 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
                forbids_retry(&policy, &failure) || has_crashed_too_often;
     set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
 }
+
+/* ---- starting a try -------------------------------------------------------------------------- */
 
 /* Records what the worker needs in order to report a crash or timeout of this try, and starts the
  * step's timeout. */
@@ -350,9 +366,11 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
                      bool has_undo)
 {
     const bool stores_every_start = has_undo || policy->tries == 1;
+    /* Such a step cannot have been interrupted unless it has a record in the store. */
     const bool has_never_started = stores_every_start && !begun->is_stored;
     const bool was_interrupted = !has_never_started && jobq__steps_was_interrupted(job, begun);
-    /* An interruption that is charged to the step must not also use up the job's own tries. */
+    /* Merely starting a try is no progress. After an interruption, the write does reset the job's
+     * own tries, so that one crash does not count against both the step and the job. */
     jobq__step_write write = {.record = &begun->record, .makes_no_progress = !was_interrupted};
     int rc = 0;
 
@@ -369,6 +387,8 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
     return 0;
 }
 
+/* Starts a try of the step's function. The binding calls the function if step_out->state is
+ * RUNNING. */
 int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                          bool has_undo, jobq_step *step_out)
 {
@@ -380,6 +400,7 @@ int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf
     return rc;
 }
 
+/* Starts a try of the step's undo. The binding calls the undo if step_out->state is UNDO. */
 int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                      jobq_step *step_out)
 {

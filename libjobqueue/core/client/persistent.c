@@ -170,7 +170,7 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
     if (cache && store && can_persist(store) &&
         find_entry(cache, store->cache.key) == cache->count) {
         jobq__queue_flush_metrics(queue);
-        jobq__queue_release_idle_lease(queue);
+        jobq__queue_release_spare_worker(queue);
         if (!store->cache.idle_since_ms) /* still set if the handle never used the connection */
             store->cache.idle_since_ms = jobq__clock_mono_ms();
         if (!store->cache.expires_ms)

@@ -417,7 +417,7 @@ static bool should_exit(const jobq_worker *worker)
 
 static void sleep_idle(jobq_worker *worker, uint32_t seen)
 {
-    const jobq_worker_hooks *hooks = &worker->hooks;
+    const jobq_worker_hooks *hooks = &worker->callbacks;
 
     worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
     if (hooks->idle_enter)
@@ -465,7 +465,7 @@ static int retry_start(jobq_worker *worker, jobq_event **event_out)
 
         if (should_exit(worker) || atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
-        if (jobq__loop_retry_start(worker, &worker->child->event, event_out))
+        if (jobq__loop_retry_startup(worker, &worker->child->event, event_out))
             return JOBQ_STEP_EVENT;
         sleep_idle(worker, seen);
     }
@@ -529,7 +529,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
 {
     int rc;
 
-    if (jobq__loop_start_failed(&worker->loop))
+    if (jobq__loop_startup_failed(&worker->loop))
         return retry_start(worker, event_out);
     rc = end_previous_step(worker);
     if (rc < 0)
@@ -679,7 +679,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
     atomic_store(&child->slot->runs_used, 1); /* of the slot's table of running jobs */
-    jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
+    jobq__signals_child(worker->callbacks.interrupt, worker->callbacks.user_data);
 }
 
 /* With preload=false, a forked child executes the worker's command line and loads the application
@@ -713,6 +713,6 @@ void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
         set_crash_message(worker->child->slot, text, strlen(text));
         _exit(1);
     }
-    if (worker->hooks.after_fork_child)
-        worker->hooks.after_fork_child(worker->hooks.user_data);
+    if (worker->callbacks.after_fork_child)
+        worker->callbacks.after_fork_child(worker->callbacks.user_data);
 }

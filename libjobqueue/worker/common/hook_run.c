@@ -27,7 +27,7 @@ static void retry_later(jobq_job *job)
         jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1);
 }
 
-/* Reads the dead job into worker->dead. Returns 0 or an error code. A child process that had to
+/* Reads the dead job into worker->dead_job. Returns 0 or an error code. A child process that had to
  * connect for this disconnects again, so that it occupies no server connection. */
 static int load_from_store(jobq_worker *worker)
 {
@@ -40,7 +40,7 @@ static int load_from_store(jobq_worker *worker)
                               .enqueued_at_ms = job->enqueued_at_ms};
     jobq__store *store = worker->queue->store;
     const bool stays_connected = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
-    const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);
+    const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead_job);
     struct jobq_error error;
 
     if (stays_connected)
@@ -59,8 +59,8 @@ int jobq__hook_open(jobq_worker *worker, size_t packed_n)
     const jobq_slice body = worker->job.body;
 
     if (packed_n > 0)
-        worker->dead = jobq__info_unpack(jobq__slice((const char *)body.p + body.n, packed_n));
-    if (worker->dead)
+        worker->dead_job = jobq__info_unpack(jobq__slice((const char *)body.p + body.n, packed_n));
+    if (worker->dead_job)
         return JOBQ_STEP_HOOK;
     if (load_from_store(worker) < 0) {
         retry_later(&worker->job);
@@ -71,11 +71,11 @@ int jobq__hook_open(jobq_worker *worker, size_t packed_n)
 
 void jobq__hook_close(jobq_worker *worker)
 {
-    jobq_info_free(worker->dead);
-    worker->dead = NULL;
+    jobq_info_free(worker->dead_job);
+    worker->dead_job = NULL;
 }
 
 const jobq_info *jobq_worker_dead_job(const jobq_worker *worker)
 {
-    return worker->dead;
+    return worker->dead_job;
 }

@@ -14,9 +14,8 @@
  * outage (`app_outage` in shared memory), in which the whole worker reports that it is not ready.
  * The outage ends when the listeners succeed in any process.
  *
- * To emit an event is to fill `event` and return JOBQ_STEP_EVENT, which makes the binding call the
- * listeners. The same functions return 0 if no event is due. worker->loop holds the state of this
- * process, and loop_events.h describes its fields.
+ * The library does not call listeners itself. The binding asks it in a loop for the next "step",
+ * which is a job or an event. worker->loop (loop_events.h) holds this process's state in between.
  */
 #include "worker/common/loop_events.h"
 
@@ -29,12 +28,17 @@
 enum { SLEEP_MIN_MS = 10, BACKOFF_FIRST_MS = 500, BACKOFF_MAX_MS = 2000 };
 enum { FINITE_MAX_FAILURES = 4 }; /* see stop_finite_worker */
 
+/* ---- emitting events ------------------------------------------------------------------------- */
+
+/* Called when the application adds a listener. */
 void jobq__loop_listen(jobq_worker *worker, const char *event)
 {
     worker->loop.wants_looping |= strcmp(event, "looping") == 0;
     worker->loop.wants_idle |= strcmp(event, "idle") == 0;
 }
 
+/* Fills `event` and returns JOBQ_STEP_EVENT, which makes the binding call the listeners. The
+ * functions below pass this result on, or return 0 if their event is not due. */
 static int emit_event(jobq_event *event, const char *name, jobq_event **event_out)
 {
     event->name = name;
@@ -52,6 +56,8 @@ static int64_t poll_interval_ms(const jobq_worker *worker)
     return ms < SLEEP_MIN_MS ? SLEEP_MIN_MS : ms;
 }
 
+/* Emits `looping`. This lifts any veto or backoff, because the listeners now decide anew. During an
+ * outage, the event includes its cause. */
 static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
@@ -59,7 +65,7 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
 
     worker->loop.looping_emitted = true;
     worker->loop.vetoed = worker->loop.backing_off = worker->loop.in_job = false;
-    worker->loop.listeners_ran_ms = now_ms;
+    worker->loop.looping_began_ms = now_ms;
     worker->loop.next_event_ms = now_ms + poll_interval_ms(worker);
     emit_event(event, "looping", event_out);
     if (block && atomic_load(&block->app_outage.since_ms)) {
@@ -70,6 +76,7 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     return JOBQ_STEP_EVENT;
 }
 
+/* Emits `looping`, unless it has already been emitted for the job that is about to start. */
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out)
 {
@@ -78,6 +85,7 @@ int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms
     return emit_looping(worker, event, now_ms, event_out);
 }
 
+/* Emits `looping` if the polling interval or the backoff has passed. */
 int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
@@ -86,6 +94,7 @@ int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     return emit_looping(worker, event, now_ms, event_out);
 }
 
+/* Emits `idle`, at most once between two jobs. */
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
     if (!worker->loop.wants_idle || worker->loop.idle_emitted || worker->loop.vetoed)
@@ -129,7 +138,8 @@ bool jobq__loop_is_finite(const jobq_worker *worker)
     return settings->once || settings->stop_when_empty || settings->stop_when_empty_for_ms;
 }
 
-/* Returns false if some process has begun an outage already. */
+/* Records the start and the cause of an outage. Returns false if some process has begun one
+ * already. */
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -170,8 +180,9 @@ static int64_t earliest_outage_end_ms(const jobq__loop *loop)
     return loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0);
 }
 
-/* Keeps this process from starting jobs until a backoff has passed. Returns true if this failure
- * has begun an outage. */
+/* Called when a listener has failed, or a job has found the application unable to work. Keeps this
+ * process from starting jobs until a backoff has passed. Returns true if this failure has begun an
+ * outage. */
 bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -183,8 +194,9 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
         return false;
 
     loop->backing_off = loop->vetoed = true;
-    /* After startup, only emit_looping ends a backoff, so it must run even without a listener. */
-    if (loop->started)
+    /* After a failed startup, jobq__loop_retry_startup ends the backoff. Any later backoff is ended
+     * only by emit_looping, which must therefore run even if `looping` has no listener. */
+    if (loop->startup_done)
         loop->wants_looping = true;
     loop->next_event_ms = now_ms + backoff_ms(loop->failures);
     loop->failures++;
@@ -199,7 +211,7 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 }
 
 /* Emits `child.started` again, once the backoff after its failure has passed. */
-int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
+int jobq__loop_retry_startup(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
     if (jobq__clock_mono_ms() < worker->loop.next_event_ms)
         return 0;
@@ -221,21 +233,22 @@ void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;
     jobq__loop *loop = &worker->loop;
-    const bool looping_ran = loop->listeners_ran_ms != 0;
-    /* Without a `looping` listener, a successful startup is the only sign of recovery that will
-     * ever come, so it ends an outage even before min_end_ms. */
-    const bool startup_suffices = !loop->started && !loop->wants_looping;
+    /* emit_looping sets this time, and the end of this function resets it to 0. */
+    const bool looping_ran = loop->looping_began_ms != 0;
+    /* The step that has just ended was `child.started`, and `looping` has no listener. No other
+     * sign of recovery will ever come, so this success ends an outage even before min_end_ms. */
+    const bool startup_suffices = !loop->startup_done && !loop->wants_looping;
 
     if (loop->backing_off)
         return;
-    loop->started = true;
+    loop->startup_done = true;
     if (!looping_ran && !startup_suffices)
         return;
 
     if (atomic_load(&block->app_outage.since_ms) &&
-        (startup_suffices || loop->listeners_ran_ms >= atomic_load(&block->app_outage.min_end_ms)))
+        (startup_suffices || loop->looping_began_ms >= atomic_load(&block->app_outage.min_end_ms)))
         end_outage(worker);
     loop->has_succeeded = true;
     loop->failures = 0;
-    loop->listeners_ran_ms = 0;
+    loop->looping_began_ms = 0;
 }

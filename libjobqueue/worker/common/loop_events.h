@@ -30,18 +30,18 @@ typedef struct {
     int64_t next_event_ms; /* when the next periodic `looping` is due, or the backoff ends */
 
     /* Whether the listeners work. */
-    bool started;     /* the `child.started` listeners have succeeded */
+    bool startup_done; /* the `child.started` listeners have succeeded */
     bool in_job;      /* a failure that is reported now comes from a job, and not from a listener */
     bool backing_off; /* after a failure */
     bool has_succeeded;       /* the `looping` listeners have succeeded at least once */
     int64_t failures;         /* consecutive failures, which lengthen the backoff */
-    int64_t listeners_ran_ms; /* when `looping` was emitted; 0 once its listeners have succeeded */
+    int64_t looping_began_ms; /* when `looping` was emitted; 0 once its listeners have succeeded */
 } jobq__loop;
 
-/* Whether a `child.started` listener has failed, so that jobq__loop_retry_start is needed. */
-static inline bool jobq__loop_start_failed(const jobq__loop *loop)
+/* Whether a `child.started` listener has failed, so that jobq__loop_retry_startup is needed. */
+static inline bool jobq__loop_startup_failed(const jobq__loop *loop)
 {
-    return loop->backing_off && !loop->started;
+    return loop->backing_off && !loop->startup_done;
 }
 
 /* ---- emitting events ------------------------------------------------------------------------- */
@@ -58,7 +58,7 @@ int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
 /* Emits `idle`, at most once between two jobs. */
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
 /* Emits `child.started` again, once the backoff after its failure is over. */
-int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
+int jobq__loop_retry_startup(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
 
 /* ---- tracking when events are due ------------------------------------------------------------ */
 

@@ -25,8 +25,8 @@ jobq_trace *jobq__trace_of(const jobq_worker *worker)
 
 const jobq_trace *jobq_worker_record_trace(jobq_worker *worker)
 {
-    if (worker->hooks.trace && !jobq__worker_is_forked(worker))
-        worker->hooks.trace(memset(jobq__trace_of(worker), 0, sizeof(jobq_trace)));
+    if (worker->callbacks.trace && !jobq__worker_is_forked(worker))
+        worker->callbacks.trace(memset(jobq__trace_of(worker), 0, sizeof(jobq_trace)));
     return jobq__trace_of(worker);
 }
 
@@ -45,7 +45,7 @@ static void record_and_die(int signal_number)
 void jobq__trace_install(jobq_worker *worker)
 {
     traced_worker = worker;
-    if (worker->hooks.trace)
+    if (worker->callbacks.trace)
         jobq__signals_handle_fatal(record_and_die);
 }
 

@@ -3,11 +3,8 @@
  * The process-local state of a worker. After a fork, each process has its own copy.
  *
  * A worker is either a pool (a supervising master, a dispatcher that fetches jobs, and children
- * that run handlers) or inline (a single process). The resolver is the application's callback that
- * supplies handlers for unregistered job names.
- *
- * A failure hook is a handler's `failed` callback, which runs after its job has failed for good.
- * The binding is the PHP or Python extension that calls this library.
+ * that run handlers) or inline (a single process). The "binding" is the PHP or Python extension
+ * that calls this library.
  */
 #ifndef JOBQ_WORKER_COMMON_WORKER_STATE_H
 #define JOBQ_WORKER_COMMON_WORKER_STATE_H
@@ -21,9 +18,10 @@
 #include "worker/common/stdio_guard.h"
 #include "worker/ipc/shm.h"
 
+/* A handler that the application has registered for a job name and version. */
 typedef struct {
-    char *name; /* NUL-terminated */
-    size_t name_n;
+    char *name;    /* NUL-terminated */
+    size_t name_n; /* its length */
     int32_t version;
     jobq_conf *conf; /* handler options */
     char *queue;     /* where its jobs are pushed, for a note in the log; may be NULL */
@@ -33,51 +31,67 @@ typedef struct {
 enum { JOBQ__SINK_NONE, JOBQ__SINK_FD, JOBQ__SINK_CALLBACK };
 
 typedef struct {
-    int kind, fd; /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
-    jobq_line_function line;
+    int kind, fd;            /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
+    jobq_line_function line; /* the callback, which receives each line of the log */
     void *user_data;
     void (*destroy)(void *user_data);
 } jobq__sink;
 
 struct jobq_worker {
+    /* What the application has configured. */
     jobq_queue *queue;   /* the handle of the store connection; borrowed */
     jobq_conf *conf;     /* constructor's options */
     jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
     jobq__handler *handlers;
     size_t handler_count;
-    jobq__buf schedules; /* an array that common/schedules.c manages */
+    jobq__buf schedules; /* an array of its recurring jobs (common/schedules.c) */
     jobq__arena schedule_strings;
-    bool expects_resolved_options; /* the resolver's handlers have options of their own */
-    jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
+
+    /* The resolver: an application's callback that supplies handlers for unregistered job names. */
+    bool expects_resolved_options; /* its handlers have options of their own */
+    jobq_conf *resolved_conf;      /* options of the handler that it found last, or NULL */
     bool has_resolver;
-    bool runs_hooks;           /* the binding can run failure hooks */
-    uint32_t listened_events;  /* bit i: jobq_event_list(i) has a listener */
-    bool abandoned_connection; /* a database connection of the application is unusable */
-    bool interrupted;          /* a job was interrupted, so this process must run no other */
-    jobq__loop loop;           /* state of the `looping` and `idle` events */
-    jobq_info *dead;           /* the dead job whose failure hook is running */
-    jobq_worker_hooks hooks;   /* the binding's callbacks for forks, signals and waits */
+
+    /* Running the application's code. A failure hook is a handler's `failed` callback, which runs
+     * after its job has failed for good. */
+    bool runs_failure_hooks;     /* the binding supports them */
+    uint32_t listened_events;    /* bit i: jobq_event_list(i) has a listener */
+    bool abandoned_connection;   /* a database connection of the application is unusable */
+    bool interrupted;            /* a job was interrupted, so this process must run no other */
+    jobq__loop loop;             /* state of the `looping` and `idle` events */
+    jobq_info *dead_job;         /* the job whose failure hook is running, or NULL */
+    jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */
+
+    /* Where the worker logs. */
     jobq__sink sink;
     bool sink_overridden; /* run() was given an `output` option */
-    char **queues;        /* the names of the queues being served */
+
+    /* The names of the queues that it serves. */
+    char **queues;
     size_t queue_count;
-    bool queues_given;   /* otherwise it serves the default queue */
-    jobq__shared shared; /* shared memory; inline mode uses only its control block */
+    bool queues_given; /* otherwise it serves the default queue */
+
+    /* The current call of run(), and this process's part in it. */
+    jobq__shared shared; /* the memory that the worker's processes share (ipc/shm.h) */
     int role;            /* JOBQ_ROLE_* once started, -1 before */
     uint32_t slot;       /* child: the index of its area in the shared memory */
     jobq_job job;        /* child and inline: the current job */
     int64_t started_mono_ms;
-    jobq_restart_mark restart_mark;    /* identifies the restart requests that predate the worker */
-    int64_t fork_generation;           /* jobq__fork_generation() in the owning process */
+    jobq_restart_mark restart_mark;    /* lets it ignore restart requests from before its start */
+    int64_t fork_generation;           /* see jobq__worker_is_forked */
     pid_t master_pid;                  /* pool mode only */
     struct jobq__inline *inline_state; /* set while an inline worker runs */
     struct jobq__child *child;         /* set in a child process */
-    char *ready_file;                  /* absolute, NULL = none */
-    jobq__stdio_guard stdio;           /* child and inline */
-    bool stdio_flushed; /* all C streams of the master were flushed at the last fork */
-    char stop_message[512];
-    int64_t previous_counters[JOBQ__COUNTERS]; /* totals of previous runs */
-    char id[JOBQ__WORKER_ID_SIZE];             /* copied into the control block at startup */
+    char *ready_file;                  /* absolute path of the file for readiness probes, or NULL */
+    jobq__stdio_guard stdio;           /* restores stdout and stderr if a job closes them */
+    /* The master flushed all C streams before the last fork. The child can thus flush them when it
+     * exits, without repeating the master's output. */
+    bool stdio_flushed;
+
+    /* What the application can ask about the worker. */
+    char stop_message[512];                    /* why it has stopped */
+    int64_t previous_counters[JOBQ__COUNTERS]; /* statistics of earlier calls of run() */
+    char id[JOBQ__WORKER_ID_SIZE];             /* its id in the store */
 };
 
 /* Whether the calling process is a fork of the one that owns this copy of the worker. */

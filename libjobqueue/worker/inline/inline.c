@@ -9,11 +9,10 @@
  * timeout. No supervisor can kill this process, so a timeout or a forced stop can only interrupt
  * the handler with a signal.
  *
- * The scheduler and the `control_block`, which has the worker's stop and pause state, are the same
- * as in a pool of child processes. A prefetched job is one that is reserved but has not started.
+ * Start reading at jobq__inline_next. The code for the running job is in job.c.
  *
- * As in Laravel, the event `looping` precedes each job, and a listener can veto the start of jobs.
- * A listener that throws also stops jobs for a while: it sets loop.backing_off and loop.vetoed.
+ * The scheduler is the same as in a pool of child processes. It therefore keeps the worker's stop
+ * and pause state in a `control_block` in shared memory, although there is only one process here.
  */
 #include "worker/inline/inline.h"
 
@@ -43,9 +42,13 @@ enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel *
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
+/* The scheduler has a jobq__inflight for each job that it has reserved. Its `record` is the job as
+ * it was fetched, and its `delivery` has the handler and the options for this attempt. The job is
+ * "prefetched" until it starts. */
+
 /* Makes the store calls that must precede a job's start. Returns false if the job cannot start now,
  * in which case `inflight` may no longer be valid. */
-static bool prepare_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     int64_t lease_ms;
 
@@ -90,7 +93,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     const jobq_conf *handler_conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
-    if (!prepare_start(scheduler, inflight))
+    if (!prepare_job_start(scheduler, inflight))
         return 0;
     rc = load_job(worker, inflight, handler_conf);
     if (rc < 0)
@@ -103,15 +106,18 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    if (inflight->delivery->is_hook_job) /* load the failed job from the store */
+    /* A `failed` callback needs the job that has failed. Only a pool's children are sent a packed
+     * copy of that job, so here it is read from the store. */
+    if (inflight->delivery->is_hook_job)
         return jobq__hook_open(worker, /* packed_n */ 0);
     return JOBQ_STEP_JOB;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* Removes the first event from the scheduler's queue and returns JOBQ_STEP_EVENT. Returns 0 if the
- * event is lost because memory ran out while encoding or decoding it. */
+/* The scheduler queues events for the application's listeners, such as job.retrying, in encoded
+ * form. This takes the first one and returns JOBQ_STEP_EVENT. It returns 0 if the event is lost
+ * because memory ran out while encoding or decoding it. */
 static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -131,7 +137,7 @@ static void drop_queued_events(jobq__scheduler *scheduler)
         jobq__event_queue_drop(scheduler);
 }
 
-/* ---- the loop -------------------------------------------------------------------------------- */
+/* ---- one iteration of the scheduler ---------------------------------------------------------- */
 
 static void stop_if_over_memory_limit(struct jobq__inline *state)
 {
@@ -156,8 +162,9 @@ static void stop_if_over_memory_limit(struct jobq__inline *state)
  * takes one job at a time. */
 static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
 {
-    /* After a deliberate veto the queues count as empty, so a worker that stops when they are empty
-     * will stop. A listener that has thrown must not have that effect. */
+    /* As in Laravel, the event `looping` precedes each job, and a listener can veto new jobs. The
+     * queues then count as empty, so a worker with stop_when_empty stops. A listener that throws
+     * also sets `vetoed`, along with `backing_off`, but that must not look like empty queues. */
     input->fetch.vetoed = loop->vetoed && !loop->backing_off;
     input->fetch.children_with_room = loop->vetoed ? 0 : 1;
     input->fetch.demand = input->fetch.children_with_room;
@@ -199,19 +206,19 @@ static void refresh_input(struct jobq__inline *state)
  * handle meanwhile. */
 static void wait_without_handle(const struct jobq__inline *state, int64_t wait_ms)
 {
-    const jobq_worker_hooks *hooks = &state->scheduler->worker->hooks;
+    const jobq_worker_hooks *callbacks = &state->scheduler->worker->callbacks;
 
-    if (hooks->idle_enter)
-        hooks->idle_enter(hooks->user_data);
+    if (callbacks->idle_enter)
+        callbacks->idle_enter(callbacks->user_data);
     jobq__fd_wait(jobq__signals_fd(), wait_ms);
-    if (hooks->idle_leave)
-        hooks->idle_leave(hooks->user_data);
+    if (callbacks->idle_leave)
+        callbacks->idle_leave(callbacks->user_data);
 }
 
 /* Waits for a job on an in-process store (`memory:`). Only another thread can push the job, and it
  * needs this worker's queue handle to do so. The worker therefore must not block inside the store.
  * It polls, sleeps without the handle until the pushing thread wakes it, and polls again. */
-static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
+static void wait_on_memory_store(const struct jobq__inline *state, int64_t wait_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
 
@@ -223,7 +230,7 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 }
 
 /* Waits as long as the policy asks, but not past the next systemd keep-alive or `looping` event. */
-static void wait_for_events(struct jobq__inline *state, const jobq__actions *actions)
+static void wait_for_work(struct jobq__inline *state, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = state->scheduler;
     const int64_t notify_in_ms = state->notify_at_ms - scheduler->now_ms;
@@ -240,7 +247,7 @@ static void wait_for_events(struct jobq__inline *state, const jobq__actions *act
     else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
         jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
     else
-        wait_for_threads(state, wait_ms);
+        wait_on_memory_store(state, wait_ms);
 }
 
 /* Whether there is something to return to the binding. A prefetched job does not count during the
@@ -266,11 +273,13 @@ static bool run_iteration(struct jobq__inline *state)
     if (actions.finished)
         return true;
     if (!has_job_or_event(state->scheduler))
-        wait_for_events(state, &actions);
+        wait_for_work(state, &actions);
     return false;
 }
 
-static bool may_start(const struct jobq__inline *state)
+/* ---- choosing what to return to the binding -------------------------------------------------- */
+
+static bool may_start_job(const struct jobq__inline *state)
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
@@ -286,7 +295,8 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     struct jobq__inline *state = worker->inline_state;
     const jobq__policy_input *input = &state->scheduler->input;
     const int64_t now_ms = jobq__clock_mono_ms();
-    int rc = may_start(state) ? jobq__loop_before_job(worker, &state->event, now_ms, event_out) : 0;
+    int rc =
+        may_start_job(state) ? jobq__loop_before_job(worker, &state->event, now_ms, event_out) : 0;
 
     if (rc == 0)
         rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
@@ -299,13 +309,13 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 /* Applications initialize the process in a listener of `child.started`. After that listener has
  * thrown, this waits for a backoff and returns the event again, or JOBQ_STEP_STOP. Other events are
  * dropped, because their listeners must not run in an uninitialized process. */
-static int retry_start(jobq_worker *worker, jobq_event **event_out)
+static int retry_startup(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
 
     while (!run_iteration(state)) {
         drop_queued_events(state->scheduler);
-        if (jobq__loop_retry_start(worker, &state->event, event_out))
+        if (jobq__loop_retry_startup(worker, &state->event, event_out))
             return JOBQ_STEP_EVENT;
     }
     return JOBQ_STEP_STOP;
@@ -325,9 +335,11 @@ static int take_event_or_job(jobq_worker *worker, jobq_job **job_out, jobq_event
 
     if (worker->loop.vetoed)
         jobq__jobs_requeue_prefetched(state->scheduler);
-    return may_start(state) ? start_prefetched(worker, job_out) : 0;
+    return may_start_job(state) ? start_prefetched(worker, job_out) : 0;
 }
 
+/* Blocks until the binding has something to do: run a job or a `failed` callback, pass an event to
+ * its listeners, or stop. Returns that as a JOBQ_STEP_* value, or an error code. */
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -339,11 +351,13 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     /* Clean up after the job or event that the previous call returned. */
     jobq__hook_close(worker);
     jobq__loop_end_step(worker);
+
+    /* A listener has thrown. A worker waits and tries again, but run_next() reports the error. */
     if (worker->loop.backing_off && state->scheduler->control->single_job)
         return jobq__error_set(JOBQ_ECALLBACK, "cannot start a job: %s",
                                worker->shared.control_block->app_outage.cause);
-    if (jobq__loop_start_failed(&worker->loop))
-        return retry_start(worker, event_out);
+    if (jobq__loop_startup_failed(&worker->loop))
+        return retry_startup(worker, event_out);
 
     /* An alarm or signal handler that one job has set must not affect the next job. */
     jobq__signals_reset_timers_and_mask();
@@ -368,7 +382,7 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
         return;
     jobq__trace_attach(jobq__trace_of(worker), &job_error);
     jobq__inflight_set_error(state->current, &job_error);
-    jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* delay_ms */ -1);
+    jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* no delay given */ -1);
     /* Store the outcome now, and fetch nothing. */
     jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
     jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
@@ -380,9 +394,9 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
  * thread it would not end the handler's blocking call. */
 static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
 {
-    if (!worker->hooks.interrupt)
+    if (!worker->callbacks.interrupt)
         return;
-    jobq__signals_inline(worker->hooks.interrupt, worker->hooks.user_data);
+    jobq__signals_inline(worker->callbacks.interrupt, worker->callbacks.user_data);
     state->has_timer = jobq__os_timer_create(&state->timer, SIGURG);
 }
 
@@ -419,6 +433,7 @@ static void free_inline(jobq_worker *worker)
     worker->inline_state = NULL;
 }
 
+/* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. */
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
     /* Without children, only the control block of a pool's shared memory is needed. */
@@ -456,7 +471,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
 static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
-        jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* delay_ms */ -1);
+        jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* no delay given */ -1);
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, /* number */ 0);
     while (!run_iteration(state))
@@ -497,6 +512,8 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
     return code;
 }
 
+/* Stores the remaining outcomes, deregisters the worker and frees its inline state. Returns the
+ * exit code, or for run_next() possibly an error code. */
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;

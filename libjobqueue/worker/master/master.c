@@ -73,7 +73,7 @@ static bool has_children(const jobq__master *master)
  * process unblocks them after installing its own. */
 static pid_t fork_with_signals_blocked(jobq_worker *worker)
 {
-    const jobq_worker_hooks *hooks = &worker->hooks;
+    const jobq_worker_hooks *hooks = &worker->callbacks;
     sigset_t all, before;
     pid_t pid;
     int saved_errno;
@@ -309,7 +309,7 @@ static void publish_state(jobq__master *master)
  * negative number for never (INT64_MAX). */
 static void run_timer_hook(jobq__master *master)
 {
-    const jobq_worker_hooks *hooks = &master->worker->hooks;
+    const jobq_worker_hooks *hooks = &master->worker->callbacks;
 
     if (!hooks->master_timer || master->timer_at_ms == INT64_MAX)
         return;

@@ -183,7 +183,7 @@ static int report_connection(const jobq_worker *worker, jobq__logger *logger,
  * it would push them again. */
 static bool should_avoid_fork(const jobq_worker *worker)
 {
-    const bool is_interpreter = worker->hooks.prepare_pool != NULL; /* set by PHP and Python */
+    const bool is_interpreter = worker->callbacks.prepare_pool != NULL; /* set by PHP and Python */
 
     if (JOBQ__LINUX || !is_interpreter || jobq__has_pushed)
         return false;
@@ -202,8 +202,8 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
     int rc = 0;
 
     /* The language binding writes the name of a connected database client, if any, to `client`. */
-    if (worker->hooks.prepare_pool)
-        worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
+    if (worker->callbacks.prepare_pool)
+        worker->callbacks.prepare_pool(worker->callbacks.user_data, client, sizeof(client));
     if (should_avoid_fork(worker)) {
         settings->preload = false;
         jobq__buf_adds(&reason, "forking it is safe only on Linux");

@@ -45,8 +45,8 @@ void jobq__master_recycle_init(jobq__master *master)
     master->recycle.may_stop_preloading = worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO;
     jobq__release_init(&master->recycle.release);
     /* The language binding lists the source files that this process has loaded. */
-    if (worker->hooks.list_sources)
-        worker->hooks.list_sources(add_source, &master->recycle.sources);
+    if (worker->callbacks.list_sources)
+        worker->callbacks.list_sources(add_source, &master->recycle.sources);
 }
 
 void jobq__master_recycle_free(jobq__master *master)

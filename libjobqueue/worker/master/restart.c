@@ -41,8 +41,8 @@ void jobq__master_stop_for_restart(jobq__master *master)
      * with the application's files. */
     if (master->worker->ready_file)
         unlink(master->worker->ready_file);
-    if (master->worker->hooks.master_timer)
-        master->worker->hooks.master_timer(master->worker->hooks.user_data);
+    if (master->worker->callbacks.master_timer)
+        master->worker->callbacks.master_timer(master->worker->callbacks.user_data);
 }
 
 /* Begins the handover if a restart was requested, and sends a report if one is due. */

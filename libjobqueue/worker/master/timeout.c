@@ -117,7 +117,7 @@ static void kill_with_trace(jobq__master *master, uint32_t child)
 {
     jobq__child_process *process = &master->children[child];
 
-    if (!master->worker->hooks.trace) {
+    if (!master->worker->callbacks.trace) {
         jobq__master_kill_child(master, child);
         return;
     }

@@ -237,7 +237,7 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver) /* no handler */
         jobq__jobs_end(scheduler, inflight,
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
-    else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
+    else if (delivery->is_hook_job && !scheduler->worker->runs_failure_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE); /* discards it */
     else if (must_run_apart(scheduler->jobs, inflight))
         postpone_suspect(scheduler, inflight);

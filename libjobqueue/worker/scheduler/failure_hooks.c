@@ -99,7 +99,7 @@ bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__infligh
     if (inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD ||
         inflight->disposition.omits_failure_hook)
         return false;
-    if (scheduler->worker->runs_hooks)
+    if (scheduler->worker->runs_failure_hooks)
         return true;
     /* This program runs no `failed` callbacks. But a job for which it has no handler may belong to
      * another program, which does. */

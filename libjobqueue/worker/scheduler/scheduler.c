@@ -9,11 +9,10 @@
  *    settles (acknowledges) ended jobs and fetches new ones.
  * 4. jobq__scheduler_wait_store sleeps if there is nothing to do.
  *
- * Another action is a "round" of the coordinator, which applies rate and concurrency limits, fires
- * schedules and advances batches. "Hooks" are internal jobs that run `failed` callbacks.
+ * This file connects the other modules of this directory, which do the actual work. state.h says
+ * what each is for. The sections below cover setup, the input, waiting and the actions.
  *
- * scheduler->control_block is the memory that all processes of the worker share. scheduler->control
- * is unrelated: it tracks the pause, restart and cancel requests in the store.
+ * "Hooks" are the internal jobs that run the `failed` callbacks of dead jobs.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -44,7 +43,10 @@
 #include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
 
-enum { POLL_MIN_MS = 10, BACKOFF_POLL_MS = 100 };
+enum {
+    POLL_MIN_MS = 10,           /* the shortest interval for polling the store */
+    DELAYED_ROUND_POLL_MS = 100 /* see would_wait_spin */
+};
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
@@ -102,6 +104,7 @@ static jobq__scheduler *allocate(void)
     return &all->common;
 }
 
+/* Copies the length of the lease, and the options that make the worker stop by itself. */
 static void set_limits(jobq__scheduler *scheduler)
 {
     const jobq__settings *settings = scheduler->settings;
@@ -128,7 +131,7 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
         return jobq__error_nomem();
     for (size_t i = 0; i < worker->queue_count; i++)
         scheduler->queues[i] = jobq__slice_text(worker->queues[i]);
-    scheduler->outage->exit_code = 1;
+    scheduler->outage->exit_code = 1; /* used only if the worker gives up on a failing store */
     /* This process may replace a crashed one that had already connected. */
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
 
@@ -222,6 +225,12 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 
 /* ---- policy input ---------------------------------------------------------------------------- */
 
+/* policy.h describes each field of the input. A job is first `prefetched` (reserved), then
+ * `assigned` to a process that runs it, and finally `unsettled` until its outcome is stored.
+ *
+ * A "round" is one run of the coordinator, the code that applies rate and concurrency limits, fires
+ * schedules and advances batches. A round can thus make jobs ready. */
+
 /* Whether the worker has no jobs and can fetch none. The queues also count as empty while they are
  * paused, or while a listener of the application's `looping` event forbids (vetoes) new jobs. */
 static bool is_idle(const jobq__policy_input *input)
@@ -258,6 +267,8 @@ static void recheck_empty_queues_if_due(jobq__scheduler *scheduler)
     }
 }
 
+/* Copies the stop and pause state from the control block, the memory that all processes of the
+ * worker share. */
 static void read_control_block(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -284,6 +295,7 @@ static void count_unsettled_jobs(jobq__scheduler *scheduler)
     input->jobs.unsaved_results = input->outage.failures > 0 || input->jobs.postponed > 0
                                       ? count_results(scheduler)
                                       : input->jobs.unsettled;
+    /* Postponed jobs keep their entries in the job table, and can fill it. */
     input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
 }
 
@@ -315,8 +327,8 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned_count;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
-    input->outage.in_doubt = scheduler->reconcile->needed;
-    jobq__control_update_input(scheduler);
+    input->outage.in_doubt = scheduler->reconcile->needed; /* a store reply was lost */
+    jobq__control_update_input(scheduler); /* the pause, restart and cancel requests in the store */
     jobq__coordination_update_input(scheduler);
     jobq__progress_update_input(scheduler);
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
@@ -326,7 +338,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     update_idle_times(input);
 }
 
-/* ---- actions --------------------------------------------------------------------------------- */
+/* ---- waiting --------------------------------------------------------------------------------- */
 
 /* Whether a wait on the store would end at once, for work that this worker cannot do yet:
  *
@@ -339,16 +351,19 @@ static bool would_wait_spin(const jobq__scheduler *scheduler)
            scheduler->now_ms < scheduler->coordination->poll_until_ms;
 }
 
+/* Replaces the wait on the store with a short sleep in those two cases. */
 static void sleep_before_fetch(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
-    const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
+    const int64_t ms =
+        scheduler->coordination->omitted_queues ? POLL_MIN_MS : DELAYED_ROUND_POLL_MS;
 
     jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
     jobq__scheduler_request_fetch(scheduler);
 }
 
-/* Waits until a job or hook is ready, wake_fd is readable, or the store's control version changes.
- * That counter changes with every pause, restart or cancel request. */
+/* Waits until a job is ready, wake_fd is readable, or the store has a new pause, restart or cancel
+ * request. Each request changes a counter in the store, the control version. seen_version is its
+ * last known value, or -1 until the store has reported one. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
     jobq_wait params = {.timeout_ms = timeout_ms,
@@ -369,6 +384,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     if (scheduler->active->is_watching) { /* the worker has very many queues (active.h) */
         rc = jobq__active_wait(scheduler, params);
     } else {
+        /* Hooks have queues of their own, which jobq__hooks_watch appends to the list. */
         params.queue_count = scheduler->active->queue_count;
         params.queues =
             jobq__hooks_watch(scheduler, scheduler->active->queues, &params.queue_count);
@@ -382,6 +398,8 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     else if (rc < 0 && rc != JOBQ_EINTR)
         jobq__outage_record_failure(scheduler, rc);
 }
+
+/* ---- actions --------------------------------------------------------------------------------- */
 
 /* Warns if the store is configured to evict data when its memory is full, as Redis can be. An error
  * is ignored, because the worker's other store calls detect an outage. */
@@ -403,6 +421,7 @@ static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
 {
     const bool was_registered = scheduler->registered;
 
+    /* Each successful heartbeat, except the one that registers, requests a fetch of hooks. */
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.should_fetch |= was_registered;
     /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
@@ -413,10 +432,12 @@ static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
         warn_about_eviction(scheduler);
 }
 
+/* Stores the outcomes of ended jobs, fetches up to actions->want new ones, and acts on what the
+ * store has reported. At most `want_rescued` of the jobs are ones recovered from dead workers. */
 static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
-    scheduler->input.hooks.is_fetching = actions->hooks;
+    scheduler->input.hooks.is_fetching = actions->hooks; /* hooks instead of ordinary jobs */
     jobq__exchange_run(scheduler, actions->want, want_rescued);
     /* The fetch may have returned a job that must wait for a limit. A second exchange gives that
      * job back now. Otherwise the coordinator would not see it, and would let later jobs go
@@ -476,7 +497,7 @@ static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *acti
                                       sizeof(scheduler->control_block->stop_detail));
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                              actions->stop_number);
-    if (scheduler->children)
+    if (scheduler->children) /* a worker without child processes has no master process */
         jobq__wake_master(&scheduler->worker->shared);
 }
 

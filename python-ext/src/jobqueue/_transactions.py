@@ -278,6 +278,7 @@ class _Django(_Client):
             self.db.close()
 
 
+# (module, class in that module, our client for its instances)
 _CLIENTS: list[tuple[str, str, type[_Client]]] = [
     ("sqlite3", "Connection", _Sqlite),
     ("psycopg", "Connection", _Psycopg),
@@ -329,8 +330,9 @@ def uncommitted(connection: str) -> UncommittedTransaction:
 class Rollback(NamedTuple):
     """A pending rollback. The worker calls run() like a handler, since it may block or be async.
 
-    The worker reports an explicit transaction by the name of its connection. That name is normally
-    in `explicit_connection`. For connections of another thread, run() returns it instead.
+    Leaving an explicit transaction open is an error, which the worker reports with the name of the
+    connection. `explicit_connection` is that name, or None for other transactions. The connections
+    of another thread cannot be inspected in advance, so for those, run() returns the name instead.
     """
 
     run: Callable[[], Any]
@@ -352,7 +354,10 @@ def _async_django_rollback(*, implicit: bool) -> Rollback:
 
 
 class Transactions:
-    """The connections that one worker checks.
+    """Decides which transactions one worker rolls back, and when.
+
+    The worker calls the exempt_*() methods at startup, ping() before each job, and rollbacks()
+    after each stage of the job.
 
     Two kinds of transactions date from before the first job, and are exempt from rollbacks:
 
@@ -370,14 +375,20 @@ class Transactions:
         # _concurrent.py maintains these two.
         self.concurrent_jobs = 0  # the async jobs that are running now
         self.overlapped = False  # jobs ran at once, so a transaction may be that of another job
-        # The connections of Worker.add_connection(), as {id(): (client class, reference to it)}.
+
+        # The connections of Worker.add_connection(). Maps the id() of each to its client class and
+        # a function that returns the connection, or None after it was garbage-collected.
         self.registered: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}
-        self._unchecked: list[Any] = []  # keeps new connections alive until the last check
+        # A handler may register a connection that only its local variable refers to. This list
+        # keeps it alive until the job's last check, so that an open transaction is still noticed.
+        self._kept_alive: list[Any] = []
+
         # The id() of each connection with an exempt transaction, until it is next seen idle.
         self._begun_by_caller: set[int] = set()
         self._begun_by_setup: set[int] = set()
 
     def add(self, db: Any) -> None:
+        """Implements Worker.add_connection()."""
         cls = _client_class(db)
         if cls is None:
             raise TypeError(
@@ -392,8 +403,8 @@ class Transactions:
             registered[key] = cls, lambda: db
         else:
             registered[key] = cls, weakref.ref(db, lambda _: registered.pop(key, None))
-        if self.concurrent_jobs <= 1:
-            self._unchecked.append(db)
+        if self.concurrent_jobs <= 1:  # while jobs overlap, no check empties the list
+            self._kept_alive.append(db)
 
     def _clients(self) -> Iterator[_Client]:
         """Yields the connections that can be checked now, and forgets those that are gone."""
@@ -423,7 +434,7 @@ class Transactions:
                 yield client, state
 
     def ping(self) -> None:
-        """Raises if a registered connection is lost."""
+        """Raises if a registered connection is lost, so that the next job does not start."""
         for client in self._clients():
             client.ping()
 
@@ -460,8 +471,11 @@ class Transactions:
         """Yields what must be rolled back after application code has returned.
 
         The worker checks after each stage of a job: its handler, its listeners and its cleanups.
-        A later stage may still commit an implicit transaction, so that stays open until the `last`
-        check, unless the job has `failed`. `awaited` means that async code has run.
+
+        - `last`: no further stage follows. Until then, implicit transactions stay open, because a
+          listener or cleanup may still commit what the handler has written.
+        - `failed`: the job has failed, so implicit transactions are rolled back at once.
+        - `awaited`: async code has run, which may have used Django in another thread.
         """
         if not self.registered and "django.db" not in sys.modules:
             return
@@ -478,7 +492,7 @@ class Transactions:
         if awaited and "django.db" in sys.modules and "asgiref.sync" in sys.modules:
             yield _async_django_rollback(implicit=last or failed)
         if last:
-            self._unchecked.clear()
+            self._kept_alive.clear()
 
     def _plan_rollback(
         self, client: _Client, state: State, *, last: bool, failed: bool

@@ -268,7 +268,7 @@ static void rejects_operations_after_lease_loss(void **state)
 }
 
 /* The store lists a handle that reserves jobs as a worker. The handle keeps this record and its
- * lease (the "idle lease") between jobs and reuses them. Releasing that lease deletes the
+ * lease (`spare_worker`) between jobs and reuses them. Releasing that lease deletes the
  * record. */
 static void reuses_one_worker_record(void **state)
 {
@@ -286,7 +286,7 @@ static void reuses_one_worker_record(void **state)
     }
     assert_ok(jobq__store_workers(queue->store, &batch));
     assert_int_equal(batch.count, 1);
-    jobq__queue_release_idle_lease(queue);
+    jobq__queue_release_spare_worker(queue);
     jobq__batch_reset(&batch);
     assert_ok(jobq__store_workers(queue->store, &batch));
     assert_int_equal(batch.count, 0);

@@ -133,7 +133,7 @@ static int job_traverse(core_job *self, visitproc visit, void *arg)
     Py_VISIT(self->context);
     Py_VISIT(self->tags);
     Py_VISIT(self->cleanups);
-    Py_VISIT(self->run);
+    Py_VISIT(self->step_state);
     Py_VISIT(self->worker);
     Py_VISIT((PyObject *)self->queue);
     return 0;
@@ -145,7 +145,7 @@ static int job_clear(core_job *self)
     Py_CLEAR(self->context);
     Py_CLEAR(self->tags);
     Py_CLEAR(self->cleanups);
-    Py_CLEAR(self->run);
+    Py_CLEAR(self->step_state);
     Py_CLEAR(self->worker);
     return 0;
 }
@@ -233,7 +233,7 @@ static PyMemberDef members[] = {
     {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},
     {"_worker", T_OBJECT, offsetof(core_job, worker), 0, NULL},
-    {"_run", T_OBJECT, offsetof(core_job, run), 0, NULL},
+    {"_run", T_OBJECT, offsetof(core_job, step_state), 0, NULL},
     {NULL, 0, 0, 0, NULL},
 };
 

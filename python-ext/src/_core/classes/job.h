@@ -2,53 +2,68 @@
  *
  * The C struct behind jobqueue.Job, a job that has been reserved to run. job.c defines the type,
  * and job_methods.c and steps.c its methods. To settle a job is to record its outcome in the store.
- *
- * A step is a part of a handler whose outcome is stored, so that a retry skips it.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
 
 #include "classes/queue.h"
 
+/* How the application received the Job. */
 typedef enum {
     CORE_JOB_HANDLER,  /* passed to a handler; the worker settles it after the handler ends */
     CORE_JOB_RESERVED, /* returned by Queue.reserve(); its methods settle it immediately */
     CORE_JOB_EVENT     /* passed to a listener; read-only */
 } core_job_kind;
 
-/* A Job copies the values of jobq_job_number up to the time of the push. */
+/* The library identifies a job's numeric properties, such as its failures, by JOBQ_JOB_* constants
+ * (jobq_job_number). A Job copies the first ones, up to and including ENQUEUED_AT_MS. */
 enum { CORE_JOB_COPIED_NUMBERS = JOBQ_JOB_ENQUEUED_AT_MS + 1 };
 
 typedef struct {
-    PyObject ob_base; /* the header of every Python object */
-    core_state *state;
-    PyObject *module; /* keeps `state` alive */
-    jobq_job *job;    /* NULL once it has ended */
+    PyObject ob_base;  /* the header of every Python object */
+    core_state *state; /* the global variables of the extension module */
+    PyObject *module;  /* keeps `state` alive */
+
+    jobq_job *job; /* the library's job; NULL once it has ended */
     core_job_kind kind;
     bool lease_lost; /* settling a CORE_JOB_RESERVED failed, because its lease was lost */
-    /* The job shares the connection of `queue`, so every call that may use it takes `lock`. This is
-     * so for Queue.reserve() and for a worker without child processes. */
+
+    /* When to take `lock`. Several threads may use a Job, but a store connection is not
+     * thread-safe.
+     *
+     * A job from Queue.reserve(), or in a worker without child processes, shares the connection of
+     * `queue` with the application. Every call that may use the connection then needs the lock. */
     bool needs_lock;
-    bool used_store; /* the handler made a store call, so settling must take `lock` */
+    /* The handler has made a store call for this job. One of its threads may still be in that call,
+     * so the worker takes the lock before it settles the job. */
+    bool used_store;
+
+    /* How the handler runs. A step is a part of it whose outcome is stored, so that a retry skips
+     * that part. */
     bool has_steps;  /* an earlier run may have stored steps, or this run uses steps */
     bool concurrent; /* runs as an asyncio task alongside other jobs (async_concurrency) */
     int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
-    /* Indexed by jobq_job_number. Copied, so that they stay readable without `job`. */
-    long long numbers[CORE_JOB_COPIED_NUMBERS];
+
+    /* The Job's attributes. They are copies, so that they stay readable after the job has ended. */
+    long long numbers[CORE_JOB_COPIED_NUMBERS]; /* indexed by JOBQ_JOB_* */
     PyObject *id, *name, *queue_name, *flow_id, *payload, *context, *tags;
-    PyObject *outcome;  /* (outcome, delay in ms or -1) once it is final, or NULL */
-    PyObject *cleanups; /* list of callables from defer(), or NULL */
-    PyObject *run;      /* what jobqueue/steps.py tracks during this run, or NULL */
-    PyObject *worker;   /* the native Worker while it runs the job, or NULL */
-    core_queue *queue;  /* the Queue that the job belongs to */
+
+    /* The state of this run. Each may be NULL. */
+    PyObject *outcome;    /* once it is final: the tuple (outcome, delay in ms or -1 for none) */
+    PyObject *cleanups;   /* the list of callables that were passed to Job.defer() */
+    PyObject *step_state; /* what jobqueue/steps.py tracks, as Job._run */
+    PyObject *worker;     /* the native Worker while it runs the job */
+
+    core_queue *queue; /* the Queue that the job belongs to */
     /* `lock` is held during store calls, and normally points to the lock of `queue`. A concurrent
      * job gets a separate connection from the library, so its `lock` points to `own_lock`. */
     core_lock *lock, own_lock;
 } core_job;
 
-/* Creates a Job, which owns `job` only if `kind` is CORE_JOB_RESERVED. If the payload cannot be
- * decoded, it is None and *error_out is the exception. Otherwise *error_out is None. If error_out
- * is NULL, the payload is not decoded. */
+/* Creates a Job, which owns `job` only if `kind` is CORE_JOB_RESERVED.
+ *
+ * An undecodable payload does not fail the call: Job.payload is then None, and *error_out receives
+ * the exception instead of None. Pass NULL as error_out to skip the decoding. */
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out);
 /* Copies `numbers` from the library again. Call it after a step, because storing a step resets
  * counters such as the failures. */
@@ -57,6 +72,8 @@ void core_job_copy_numbers(core_job *self);
 void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */
 bool core_job_check_not_ended(core_job *self);
+
+/* The type's method table (job_methods.c). */
 extern PyMethodDef core_job_methods[];
 
 #endif

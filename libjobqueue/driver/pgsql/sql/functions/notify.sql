@@ -10,16 +10,10 @@
 --   it is dead.
 -- - NOTIFY_ACKNOWLEDGED: a listener has fetched for that wakeup, so the others need not.
 --
--- A worker with many queues would have to change many rows whenever it becomes busy or idle. It
--- therefore lists its queues once, under the negative key ~key, and switches them all on and off
--- with one row for the queue ''. For the key 5, the rows (-6, 'mail') and (-6, 'sms') count only
--- while the row (5, '') exists.
---
--- Workers must also wake up for a round: a run of the coordinator, the code that applies a queue's
--- limits and advances its chains and batches.
---
 -- `@.` stands for the schema, and {ENTRY_POINT} for planner settings. `OFFSET 0` is a planner hint.
 -- See ../queries/common.sql.
+
+-- ---- waking listeners ---------------------------------------------------------------------------
 
 -- Sends a notification, unless the server's notification queue is at least half full. With a full
 -- queue, NOTIFY would make the commit fail.
@@ -41,13 +35,18 @@ CREATE OR REPLACE FUNCTION @.notify_queue(
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     max_wakeups CONSTANT int := 12;
-    -- A listener is `busy` if its last fetch returned jobs. The others are woken first.
+    -- The keys of the queue's listeners, in the order in which to wake them. `busy` ones go last:
+    -- their last fetch returned jobs, or they have missed a wakeup.
     listeners bigint[] := ARRAY(
         SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
-    -- Replace each negative key (-6 in the example above) by the worker's own (5), or drop it if
-    -- the worker has no row for the queue ''. Other keys stay as they are.
+    -- A worker with many queues would have to change many rows whenever it starts or stops waiting.
+    -- It therefore lists its queues once, under the negative key ~key (register_watch), and
+    -- switches them all on and off with one row for the queue ''. For the key 5, the rows
+    -- (-6, 'mail') and (-6, 'sms') count only while the row (5, '') exists.
+    --
+    -- So replace -6 by 5 if that row exists, and drop it otherwise. Other keys stay as they are.
     IF 0 > ANY (listeners) THEN
         listeners := ARRAY(
             SELECT l.key FROM unnest(listeners) k, LATERAL (
@@ -109,6 +108,8 @@ BEGIN
     END LOOP;
 END $$;
 
+-- ---- checking given queues for work -------------------------------------------------------------
+
 -- Deleted rows stay in the index of `ready` until a vacuum. To skip them, a worker starts its scans
 -- at a "mark": the (available_at, seq) of the last job that it took (scan_start.c). It has one mark
 -- for each queue and rank (encoded priority), and sends them as two flat arrays.
@@ -121,8 +122,9 @@ $$;
 
 -- Checks for a ready job, locked or not. The table `rescued` has those taken from dead workers.
 --
--- A job that returns to its old position can lie before the marks. That increments a counter, the
--- queue's epoch. If the caller's known_epoch is outdated, the scan thus starts at the beginning.
+-- A requeued job returns to its old position, which can lie before the marks. Requeuing therefore
+-- increments a counter, the queue's epoch. If the caller's known_epoch is outdated, its marks are
+-- discarded, and the scan starts at the beginning.
 CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -147,7 +149,8 @@ END $$;
 -- - next_delayed: when the next delayed job of any queue is due, or NULL. The search starts at the
 --   time due_mark, up to which all delayed jobs have been handled.
 -- - control_version: a counter of pauses, restarts and cancel requests.
--- - round_at: when one of the queues next needs a round, or NULL.
+-- - round_at: when a worker must next wake up for a "round" in one of the queues, or NULL. A round
+--   is a run of the coordinator, the code that applies limits and advances chains and batches.
 CREATE OR REPLACE FUNCTION @.poll(
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     listener_key bigint, listener_ttl bigint, due_mark bigint,
@@ -178,7 +181,9 @@ BEGIN
     elapsed_us := @.microseconds_since(started);
 END $$;
 
--- Lists the queues of a worker that has many under its negative key (see the top of this file).
+-- ---- workers with many queues -------------------------------------------------------------------
+
+-- Lists the queues of such a worker under its negative key, as notify_queue() explains.
 CREATE OR REPLACE FUNCTION @.register_watch(queues text[], listener_key bigint, ttl bigint)
 RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -191,6 +196,8 @@ BEGIN
     ON CONFLICT DO NOTHING;
 END $$;
 
+-- Searches the whole store for work, so that the worker need not poll() each of its queues.
+--
 -- Returns the queues that have ready jobs, or that need a round now or within ahead_ms. A queue can
 -- occur more than once. due_in is the time until the work is due, and claimed_for is how long
 -- another process's round may still lock it. Both are milliseconds and can be negative.
@@ -237,6 +244,8 @@ BEGIN
             CASE WHEN c.flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END)) r(due_at)
     WHERE r.due_at <= now_ms + ahead_ms;
 END $$;
+
+-- ---- waiting for a job --------------------------------------------------------------------------
 
 -- Whether the job is done, dead or deleted.
 CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean

@@ -17,7 +17,8 @@
 -- job.state of a job that is neither done nor dead.
 -- constant: LIVE = 0
 
--- job.predecessor of a job that has released its unique key.
+-- A job that waits for another job's unique key has that job's seq (primary key) in the column
+-- job.predecessor. This value there instead marks a job that gave up its own key before finishing.
 -- constant: KEY_RELEASED = 0
 
 -- Tells push_one() to try again after a concurrent change. Clients never see this result.
@@ -29,9 +30,10 @@
 -- The longest delay: ten years.
 -- constant: MAX_SECONDS = 315619200
 
--- Workers resume their scans at a position at least one second in the past (scan_start.c). They
--- could miss a job that becomes ready more than this long after its due time, and must then be told
--- to scan from the start.
+-- A worker scans ready jobs in the order of their due times, and resumes where it left off, but at
+-- least one second in the past (scan_start.c). It would thus miss a job that was due a minute ago
+-- and becomes ready only now. So if a job becomes ready more than LATE_MS after its due time,
+-- workers are told to scan from the start.
 -- constant: LATE_MS = 800
 
 -- fragment: ENTRY_POINT
@@ -41,8 +43,11 @@ SET enable_bitmapscan = off SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
 
 -- fragment: unreserved_state
--- The state that is reported for the job j at the time now_ms, unless it is reserved. A successor,
--- which waits for another job's unique key, counts as delayed. A blocked job waits for a limit.
+-- The state that is reported for the job j at the time now_ms, unless it is reserved. job.state
+-- does not distinguish the states of a live job, so they are derived:
+-- - DELAYED: it waits for another job's unique key (it is a "successor"), or for its due time.
+-- - BLOCKED: it waits for a limit.
+-- - READY: otherwise.
 CASE WHEN j.state <> {LIVE} THEN j.state
     WHEN @.is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM @.delayed e
         WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq)
@@ -53,16 +58,18 @@ CASE WHEN j.state <> {LIVE} THEN j.state
     ELSE {READY} END
 
 -- fragment: may_be_retrying
--- The condition of the index jobqueue_job_retrying. A suspension is a run that ended in order to
--- continue later, and `awaited` is set while a job waits for a signal.
+-- Preselects the jobs for is_retrying, and is the condition of the index jobqueue_job_retrying.
+-- `suspensions` counts the runs that ended in order to continue later. `awaited` is set while a job
+-- waits for a signal, which is not a retry.
 (failures > 0 OR crashes > 0 OR suspensions > 0) AND state = {LIVE} AND awaited IS NULL
 
 -- fragment: is_retrying
 -- Whether the job j of the queue queue_name waits for another try at the time now_ms. It does in
 -- two cases:
 -- - An attempt has failed or crashed, and no live worker has the job.
--- - One step of its handler has failed and will be repeated. That counts as a suspension, and is
---   recognized by a delay with a stored error and no release.
+-- - One step of its handler has failed and will be repeated. This counts only as a suspension, as a
+--   sleep does. Such a job is recognized by being delayed and having a stored error, although its
+--   handler has never released it (put it back in the queue).
 {may_be_retrying} AND CASE WHEN j.failures > 0 OR j.crashes > 0
     THEN j.seq NOT IN (
         SELECT r.seq FROM @.queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms)
@@ -70,9 +77,11 @@ CASE WHEN j.state <> {LIVE} THEN j.state
         AND (SELECT d.error IS NOT NULL FROM @.job_detail d WHERE d.seq = j.seq) END
 
 -- fragment: lane_separator
--- The byte between a group's name and its suffix, as a bytea.
+-- Jobs wait for limits by group, such as a customer. If a limit or pause applies to only some jobs
+-- of a group, those wait in a separate "lane", so that they do not hold up the others. Their
+-- job.group_name is then the group, this byte (as a bytea), and a suffix (driver/lane.h).
 set_byte(' ', 0, {LANE_SEPARATOR})
 
 -- fragment: group_without_suffix
--- The group with which the job j was pushed, without the suffix that limits may have added.
+-- The group with which the job j was pushed, without the suffix of its lane.
 substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)
