@@ -18,15 +18,22 @@ use Symfony\Component\Console\Output\OutputInterface;
 /**
  * One call of `artisan jobqueue COMMAND` or `bin/console jobqueue COMMAND`.
  *
- * If the framework has a command `jobqueue:COMMAND`, such as jobqueue:work, the call is another spelling of it. The
- * extension implements all other commands and parses their options, so this class removes the framework's options.
+ * The call goes to one of two places:
+ *
+ * - If the framework has a command `jobqueue:COMMAND`, the call is another spelling of it. frameworkInput() turns
+ *   `jobqueue work --connection=main` into `jobqueue:work main`.
+ * - run() passes any other command to the extension's Console, which parses its own options and does not know the
+ *   framework's. For `jobqueue retry 42 --env=local --connection=main`, it receives `retry 42`.
  *
  * @internal
  */
 final class CommandLine
 {
+    /** Matches the options that are not passed to the extension, such as -n, -vvv and --env=local. */
     private const FRAMEWORK_OPTION = '/^(-[nv]+$|-e|--(env|ansi|no-interaction|no-debug|verbose)(=|$))/';
-    private const RENAMED_OPTIONS = ['-q' => '--quiet', '--silent' => '--quiet', '--no-ansi' => '--no-color'];
+
+    /** The framework's options that the extension has too, each with the extension's spelling. */
+    private const TRANSLATED_OPTIONS = ['-q' => '--quiet', '--silent' => '--quiet', '--no-ansi' => '--no-color'];
 
     /** @var array<int, string> the command, its arguments and the extension's options */
     public array $words = [];
@@ -46,6 +53,7 @@ final class CommandLine
         if ($input instanceof ArgvInput) {
             $this->parse($input->getRawTokens());
         } else {
+            // The call comes from code, such as Artisan::call(), so there is no command line to parse.
             /** @var list<scalar> $arguments */
             $arguments = (array) $input->getArgument('arguments');
             $this->words = array_map(strval(...), $arguments);
@@ -85,6 +93,7 @@ final class CommandLine
     public function frameworkInput(): InputInterface
     {
         $words = self::withoutFirst($this->command(), $this->words);
+        // `listen` and `queue:listen` are aliases of `work --reload`.
         $implied = str_ends_with($this->command(), 'listen') ? ['--reload'] : [];
         // The frameworks' workers take the connection or transport as an argument.
         $store = (array) $this->storeName();
@@ -100,7 +109,7 @@ final class CommandLine
     {
         // Hints that suggest another command begin with this text, so it includes the selected store.
         $program = $this->program . ($this->storeName() ? " $this->storeOption={$this->storeName()}" : '');
-        $options = array_intersect_key(self::RENAMED_OPTIONS, array_flip($this->frameworkOptions));
+        $options = array_intersect_key(self::TRANSLATED_OPTIONS, array_flip($this->frameworkOptions));
         $argv = [$program, ...array_values($options), ...$this->words];
         // The console takes the store from a worker, so that the store's options apply. The worker is never started.
         $worker = new Worker($store);
@@ -108,6 +117,7 @@ final class CommandLine
             return Console::run($argv, $worker);
         }
 
+        // The caller captures the output. Given a third argument, Console::run() fills it instead of printing.
         $status = Console::run($argv, $worker, $text);
         $output->write((string) $text, options: OutputInterface::OUTPUT_RAW);
 
@@ -124,6 +134,7 @@ final class CommandLine
             return 0;
         }
 
+        // Capture the extension's help in $help, and add the store option to it. Help needs no real store.
         $argv = [$this->program, 'help', ...(array) $subject, ...array_intersect($this->words, ['--json'])];
         $status = Console::run($argv, new Worker(new Queue('memory:')), $help);
         $storeHelp = sprintf(
@@ -137,7 +148,12 @@ final class CommandLine
         return $status;
     }
 
-    /** @param list<string> $tokens */
+    /**
+     * Divides the command line into $words and $frameworkOptions, and drops the store option and the name "jobqueue".
+     * Everything from `--` on goes to $words unchanged.
+     *
+     * @param list<string> $tokens
+     */
     private function parse(array $tokens): void
     {
         $words = [];
@@ -160,7 +176,7 @@ final class CommandLine
 
     private function isFrameworkOption(string $token): bool
     {
-        return isset(self::RENAMED_OPTIONS[$token]) || preg_match(self::FRAMEWORK_OPTION, $token);
+        return isset(self::TRANSLATED_OPTIONS[$token]) || preg_match(self::FRAMEWORK_OPTION, $token);
     }
 
     /** The extension's aliases of `work` must also start the framework's worker, which alone can run its jobs. */

@@ -36,12 +36,20 @@ use JobQueue\State;
  *
  * 1. createObjectPayload() adds the job's options to Laravel's payload.
  * 2. message() turns that payload into the arguments of the extension's push(). Payload describes the stored form.
- * 3. deferIfNeeded() waits for the commit, if the store belongs to a database whose transaction it cannot join.
- * 4. send() pushes, through the application's own connection if the store is in that database.
+ * 3. pushMessage() pushes the job.
  *
- * A job that has failed permanently and is still in the store is called dead. A job's named arguments are plain copies
- * of its properties, for the dashboard and for filters. A job with steps (see HasSteps) stores its progress, and can
- * wait for child jobs and for signals, which are messages sent to it.
+ * As with Laravel's database driver, a transaction that is rolled back should leave no job behind. How that works
+ * depends on where the store is:
+ *
+ * - In the application's database: send() pushes through the application's connection, and so joins its transaction.
+ * - In memory (in tests) or in a separate SQLite file, in place of that database: such a store cannot join the
+ *   transaction, so deferIfNeeded() holds the push back until the commit.
+ * - Elsewhere, such as in Redis: the job is pushed at once, unless Laravel's after_commit applies.
+ *
+ * A job that has failed permanently and is still in the store is called dead. A job with steps (see HasSteps) stores
+ * its progress, and can wait for child jobs and for signals, which are messages sent to it.
+ *
+ * Overridden methods end in ...$arguments, because Laravel may add optional parameters in a minor release.
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
@@ -86,22 +94,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private array $uncommittedIsEncrypted = [];
 
     /**
-     * The named arguments of the job that was last passed to createPayload(). Read them right after that call. Laravel
-     * lets the method return only JSON, and passing the arguments through that would make a push 2% slower.
+     * A job's "named arguments" are plain copies of its properties, for the dashboard and for filters. These are those
+     * of the job that was last passed to createPayload(), so read them right after that call. Laravel lets the method
+     * return only JSON, and passing the arguments through that would make a push 2% slower.
      */
     private array $lastNamedArguments = [];
 
     /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
-    private array $checkedQueues = [];
+    private array $queuesWithCheckedLimits = [];
 
-    private ?TracedQueue $traced = null;
+    private ?TracedQueue $tracedQueue = null;
     private bool $limitsStored = false;
 
     /** Laravel's time at the last call of followTestTime(). */
-    private ?float $lastSeenTime = null;
+    private ?float $lastLaravelTime = null;
 
     /** Whether a test had set that time. */
     private bool $hadTestTime = false;
+
+    // ---- Creating and finding drivers ------------------------------------------------------------------------------
 
     /**
      * @internal
@@ -143,6 +154,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */
     public function __debugInfo(): array
     {
+        // These are PHP's internal names of a private property and two protected ones.
         $hidden = ["\0" . self::class . "\0settings", "\0*\0config", "\0*\0container"];
 
         return array_fill_keys($hidden, '***') + get_mangled_object_vars($this);
@@ -176,6 +188,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             ->all();
     }
 
+    // ---- Attempts, the store and queue names -----------------------------------------------------------------------
+
     /**
      * Returns the number of the last attempt that Laravel allows with these tries, or 0 if they are unlimited.
      * jobqueue:work records that attempt in the store before it starts. Otherwise, killing the whole worker would leave
@@ -200,7 +214,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         ) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
             $this->emulatesDatabase = true;
-            $this->traced = null;
+            $this->tracedQueue = null;
             $this->limitsStored = false;
         }
         if ($this->emulatesDatabase || str_starts_with($this->settings['dsn'] ?? '', 'memory:')) {
@@ -230,6 +244,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
     }
+
+    // ---- Pushing a job, and retrying a failed one ------------------------------------------------------------------
 
     public function push($job, $data = '', $queue = null, ...$arguments)
     {
@@ -273,6 +289,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         ?\Closure $hasRecord = null,
     ): ?string {
         $fields = json_decode($payload, true);
+        // A payload from failed_jobs names the dead job that it was copied from.
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
         // A job that is retried by its own failed() or a JobFailed listener may not be dead yet, so a copy is pushed.
         // A job with steps is never copied, because the copy would lack its progress.
@@ -326,6 +343,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         // A new job would lose the link to a waiting parent (flowId) and the stored steps.
         return $isChanged && $stored->flowId === null && !Job::hasSteps($storedData['commandName'] ?? null);
     }
+
+    // ---- Delayed and bulk pushes -----------------------------------------------------------------------------------
 
     public function later($delay, $job, $data = '', $queue = null, ...$arguments)
     {
@@ -388,8 +407,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
+    // ---- Fetching a job --------------------------------------------------------------------------------------------
+
     public function pop($queue = null, ...$arguments)
     {
+        // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
         $queue = $this->getQueue($queue);
         $this->removeUnlistedLimits($queue);
@@ -401,6 +423,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return $job ? new Job($this->container, $this, $job) : null;
     }
+
+    // ---- Signals ---------------------------------------------------------------------------------------------------
 
     /**
      * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a
@@ -415,11 +439,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         // find() uses the store's own connection. It cannot read the job while the application's transaction locks
         // SQLite, or while the job's dispatch is uncommitted.
-        $isLocked = $this->isInSqliteTransaction();
-        $isUnreadable = $isLocked || isset($this->uncommittedIsEncrypted[$id]);
+        $isSqliteLocked = $this->isInSqliteTransaction();
+        $isUnreadable = $isSqliteLocked || isset($this->uncommittedIsEncrypted[$id]);
         $job = $isUnreadable ? null : $this->native()->find($id);
 
-        if ($this->mustEncryptSignal($id, $job, $value, $isLocked)) {
+        if ($this->mustEncryptSignal($id, $job, $value, $isSqliteLocked)) {
             $value = EncryptedStep::encrypt($value);
         }
         $send = fn() => $this->send(
@@ -448,7 +472,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * A signal's value is encrypted if its job is. If a lock keeps the job from being read, the value is encrypted to
      * be safe, since waitFor() can decrypt it in any job.
      */
-    private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isLocked): bool
+    private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isSqliteLocked): bool
     {
         if (Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true))) {
             return true;
@@ -458,8 +482,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return true;
         }
 
-        return $this->uncommittedIsEncrypted[$id] ?? $isLocked;
+        return $this->uncommittedIsEncrypted[$id] ?? $isSqliteLocked;
     }
+
+    // ---- Dead jobs -------------------------------------------------------------------------------------------------
 
     /**
      * Requeues a dead job. Returns false if the job is not dead.
@@ -488,6 +514,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return false;
         }
     }
+
+    // ---- Child jobs ------------------------------------------------------------------------------------------------
 
     /**
      * Describes a Laravel job as a child of a step. Its parent waits for it, so it is never dropped or debounced.
@@ -523,8 +551,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** Returns the queue that a child job asks for, or null. Throws if the job asks for another connection. */
     private function routeChild(object $job): mixed
     {
-        $connection = $this->declared($job, ConnectionAttribute::class, 'connection');
-        $queue = $this->declared($job, QueueAttribute::class, 'queue');
+        $connection = $this->jobSetting($job, ConnectionAttribute::class, 'connection');
+        $queue = $this->jobSetting($job, QueueAttribute::class, 'queue');
         // Laravel 13 has queue routes.
         if (method_exists($this, 'resolveQueueFromQueueRoute')) {
             $connection ??= $this->resolveConnectionFromQueueRoute($job);
@@ -544,6 +572,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return $queue;
     }
+
+    // ---- Clearing, pausing and restarting --------------------------------------------------------------------------
 
     public function clear($queue = null, ...$arguments): int
     {
@@ -599,6 +629,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
     }
 
+    // ---- Configured limits and worker options ----------------------------------------------------------------------
+
     /**
      * Stores the configured concurrency and rate limits. An entry without values, such as ['queue' => 'mail'], removes
      * that limit.
@@ -635,10 +667,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function removeUnlistedLimits(string $queue): void
     {
-        if (isset($this->checkedQueues[$queue])) {
+        if (isset($this->queuesWithCheckedLimits[$queue])) {
             return;
         }
-        $this->checkedQueues[$queue] = true;
+        $this->queuesWithCheckedLimits[$queue] = true;
         $configured = collect($this->settings['limits'] ?? [])
             ->where('queue', $queue)
             ->all();
@@ -664,6 +696,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
     }
+
+    // ---- Overrides that Laravel calls during a dispatch ------------------------------------------------------------
 
     public function getJobTries($job, ...$arguments)
     {
@@ -708,6 +742,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
     }
 
+    // ---- Writing to the store, in transactions and in tests --------------------------------------------------------
+
     /**
      * Schedules $write for after the application's commit and returns true, or returns false if the caller has to write
      * now. A store in memory or in a separate SQLite file cannot join the transaction of the database that it stands
@@ -734,7 +770,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private function send(\Closure $push, bool $traced = true): mixed
     {
         $native = $this->native();
-        $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
+        $producer = $traced && $this->tracing ? ($this->tracedQueue ??= new TracedQueue($native)) : $native;
         $overriddenDatabase = $this->databaseOverriddenByMemoryDsn();
         if ($overriddenDatabase) {
             return $this->container
@@ -784,10 +820,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private function followTestTime(): void
     {
         $now = (float) Carbon::now()->format('U.u');
-        if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastSeenTime ?? $now)) {
-            QueueInternals::advanceTime($this->native, min($now - $this->lastSeenTime, self::MAX_DELAY_SECONDS));
+        if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastLaravelTime ?? $now)) {
+            QueueInternals::advanceTime($this->native, min($now - $this->lastLaravelTime, self::MAX_DELAY_SECONDS));
         }
-        $this->lastSeenTime = $now;
+        $this->lastLaravelTime = $now;
         $this->hadTestTime = Carbon::hasTestNow();
     }
 
@@ -807,13 +843,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
+    // ---- Converting a job for the extension ------------------------------------------------------------------------
+
     private function delayOf(mixed $job): mixed
     {
-        return $this->declared($job, Delay::class, 'delay');
+        return $this->jobSetting($job, Delay::class, 'delay');
     }
 
     /** The value of a job's property or, since Laravel 13, of its attribute. */
-    private function declared(mixed $job, string $attribute, string $property): mixed
+    private function jobSetting(mixed $job, string $attribute, string $property): mixed
     {
         return is_object($job) && method_exists($this, 'getAttributeValue')
             ? $this->getAttributeValue($job, $attribute, $property)
@@ -845,6 +883,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {
         $fields = json_decode($payload, true);
+        // Add the named arguments of a job object, unless the payload already has them or hides them.
         if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
             $fields += $named === null ? self::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }

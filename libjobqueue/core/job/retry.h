@@ -8,11 +8,15 @@
  * 1. jobq__policy_init merges the options of the worker, the handler and the push.
  * 2. jobq__retry_may_start checks that the job has not expired or used up its tries.
  * 3. After the handler has run, jobq__retry_decide turns the outcome, such as "timed out", into a
- *    disposition, such as "retry in 10 s". The caller writes that to the store as a settlement.
+ *    disposition, such as "retry in 10 s". The caller writes that to the store; the write is called
+ *    a settlement.
+ *
+ * The decisions depend on the job's stored counters (jobq_counters). Failures and crashes use up
+ * its tries, whereas releases do not. A job that has failed for good is "dead".
  *
  * Some fields matter only to handlers with steps (jobqueue/steps.h). A step, such as "charge", has
  * a stored result and its own tries. If a step must wait, the job is "suspended": this run of the
- * handler ends, and a later run continues. If the job fails for good, one more run calls the steps'
+ * handler ends, and a later run continues. If the job fails for good, further runs call the steps'
  * "undos", such as a refund.
  */
 #ifndef JOBQ_CORE_JOB_RETRY_H
@@ -24,6 +28,8 @@
 #include "config/validate.h"
 #include "driver/interface.h"
 #include "payload/header.h"
+
+/* ---- why a job is dead ----------------------------------------------------------------------- */
 
 /* The reasons why a job is dead. The numbers are stored and the names are public, so neither may
  * change. */
@@ -47,6 +53,15 @@ _Static_assert((int)JOBQ__REASON_CANCELLED == JOBQ_REASON_CANCELLED, "the driver
 const char *jobq__reason_name(int reason); /* "" for none */
 int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 
+/* The history message of a job that was cancelled while waiting. */
+#define JOBQ__CANCELLED_TEXT "cancelled before it started"
+/* Stored as the result error of a tracked job that expired with on_expire=drop. */
+#define JOBQ__DROPPED_TEXT "the job expired before it started and was dropped"
+/* The error of a job that has run out of tries or crashes because its worker died. */
+#define JOBQ__LOST_TEXT "the process or the worker that ran the job died"
+
+/* ---- a job's options ------------------------------------------------------------------------- */
+
 /* A job's effective options. Push options override handler options, which override worker options.
  * The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
@@ -65,24 +80,34 @@ typedef struct {
     bool error_class_only; /* store only the class of an exception */
     bool keeps_log;        /* store the lines that the job logs */
     bool has_attachments;  /* the store may have steps or signals for the job */
-    bool unresolved;       /* the handler's options are not known yet, and so not applied */
+    /* The handler's options are still missing from this policy. That happens if the application
+     * looks up its handlers on demand, and has not yet been asked for this one. */
+    bool unresolved;
     jobq__backoff backoff;
     double jitter;
 } jobq__policy;
 
-/* Computes a job's policy. `header` has the options of the push. `worker`, `handler` and `header`
- * may be NULL. Relative deadlines count from deadline_base_ms, normally the time of the push. If
- * retry_until is set and tries is not set explicitly, the number of tries is unlimited. */
+/* Computes a job's policy. `header` is the part of a stored job that has the options of its push.
+ * `worker`, `handler` and `header` may be NULL. Relative deadlines count from deadline_base_ms,
+ * normally the time of the push. If retry_until is set and tries is not set explicitly, the number
+ * of tries is unlimited. */
 void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t deadline_base_ms);
-/* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
+/* Adds the options of the push to a policy that was made without them, such as a copy of a
+ * handler's cached policy. `header` may be NULL. */
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
 /* Applies the options of a step, which may be NULL, to a copy of its job's policy. */
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
-/* Applies what the store keeps outside the header: the options track and idempotent_for, which
- * extend the job's retention, and has_attachments. */
+/* Copies `tracked`, `dedup_ms` and `has_attachments` from the stored job, because they are not in
+ * its header. Extends keep_done_ms if the job is tracked. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
+
+/* Returns how long to keep a job that is cancelled while it waits, and so has no policy from a
+ * worker. That is keep_dead_ms (0 = forever), or longer if tracking or deduplication needs it. */
+int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
+
+/* ---- causes and dispositions ----------------------------------------------------------------- */
 
 /* What really ended an attempt. For example, Laravel reports "too many attempts" for a job whose
  * last try has crashed, but the dead job should show the crash (cause.c). */
@@ -91,6 +116,9 @@ enum {
     JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
     JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
 };
+
+/* What is known about the end of a run besides its outcome. `gives_up` and `began_step` are for
+ * deciding whether the job's steps are undone. */
 typedef struct {
     uint8_t kind;    /* JOBQ__CAUSE_* */
     uint8_t reason;  /* overrides the JOBQ__REASON_* if the handler fails the job; 0 = none */
@@ -108,13 +136,13 @@ typedef struct {
     int64_t delay_ms;
     int64_t keep_ms;        /* DONE, DEAD: how long the job is retained */
     bool keep_tombstone;    /* DONE: keep only the job's id, for deduplication */
-    bool awaits;            /* RETRY: a signal or the end of child jobs ends the delay */
+    bool awaits;            /* RETRY: the job is suspended, and may be woken early */
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job did not run; its chain, batch or graph has stopped */
     bool leaves_undos;      /* DEAD: some steps have not been undone */
     bool begins_undos;      /* RETRY: the next run undoes the failed or cancelled job */
-    jobq_slice lane;        /* BLOCK: the list of blocked jobs to move to; NULL = unchanged */
+    jobq_slice lane;        /* BLOCK: the waiting line to join; NULL = its current one */
 } jobq__disposition;
 
 /* Returns the outcome that the history, the metrics and the log show. */
@@ -133,12 +161,7 @@ static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
                                                      : JOBQ_OUTCOME_UNSTARTED;
 }
 
-/* The history message of a job that was cancelled while waiting. */
-#define JOBQ__CANCELLED_TEXT "cancelled before it started"
-/* Stored as the result error of a tracked job that expired with on_expire=drop. */
-#define JOBQ__DROPPED_TEXT "the job expired before it started and was dropped"
-/* The error of a job that has run out of tries or crashes because its worker died. */
-#define JOBQ__LOST_TEXT "the process or the worker that ran the job died"
+/* ---- before the handler starts --------------------------------------------------------------- */
 
 /* DROP discards an expired job instead of making it dead (on_expire=drop). */
 enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
@@ -150,41 +173,51 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
  * A dropped job is retained only if it is tracked or has a deduplication window. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
-/* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
-int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
+
 /* Returns true if the unique key must be released before this start: the job has
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
+
 /* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
  * requeued without using a try, unless their start was stored. A job with one try could thus run
  * twice. The extra write is made for the final attempt, from the attempt record_starts_from on, and
  * if a worker has already died while holding the job. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
-/* Returns false for outcomes that are determined before the handler starts. */
+/* ---- outcomes and counters ------------------------------------------------------------------- */
+
+/* A stall is a delivery that was lost to an expired lease. It uses no try, but this many in a row
+ * count as one crash. */
+enum { JOBQ__STALLS_PER_CRASH = 10 };
+
+/* Whether the handler was called. It was not if, for example, the payload is undecodable. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
+/* Whether the handler has put the job back into the queue, without using a try. */
 static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 {
     return outcome == JOBQ_OUTCOME_RELEASED || outcome == JOBQ_OUTCOME_THROTTLED;
 }
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
-/* Gives a job all its tries again, by resetting its failures, crashes, releases and stalls. This
- * happens whenever one of its steps is stored. */
-void jobq__retry_reset_counters(jobq_counters *counters);
-/* Whether a run that ends like this inside a step uses a try of that step. */
-bool jobq__outcome_interrupts_step(jobq_outcome outcome);
-/* Counts a run that was interrupted inside a step, for example by a timeout. That must use a try of
- * the step and none of the job, so the run counts as a suspension. The step itself may have stored
- * nothing yet, so `stalls` is set to 1 as a note to the next run that the try was used. */
-void jobq__retry_count_interrupted_step(jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* A stall is a delivery that was lost to an expired lease. It uses no try, but this many in a row
- * count as one crash. */
-enum { JOBQ__STALLS_PER_CRASH = 10 };
+/* ---- the tries of a job with steps ----------------------------------------------------------- */
+
+/* Gives a job all its tries again, by resetting its failures, crashes, releases and stalls. This
+ * happens whenever one of its steps is stored. */
+void jobq__retry_reset_counters(jobq_counters *counters);
+/* Whether the outcome cuts a running step short: a timeout, crash, exit or shutdown. */
+bool jobq__outcome_interrupts_step(jobq_outcome outcome);
+/* Counts a run that was cut short inside a step. That must use a try of the step and none of the
+ * job, so the run counts as a suspension.
+ *
+ * If the first try of "charge" times out, the store may have no record of that step yet. This
+ * function therefore also sets counters->stalls to 1, which tells the next run to count the try. */
+void jobq__retry_count_interrupted_step(jobq_counters *counters);
+
+/* ---- after the handler has run --------------------------------------------------------------- */
 
 /* The input to the retry decision. */
 typedef struct {

@@ -276,10 +276,10 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
 /* Resets `round` and gives it the first `count` inputs. An input that cannot be processed gets an
  * error text in `problem` instead, which makes jobq__inputs_end set it aside.
  *
- * `rejected` is normally NULL. Once round.c has isolated a failing input, it makes a last attempt
- * only to set that input aside, and passes the reason in `rejected`. */
-void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
-                        jobq__round *round)
+ * `set_aside_reason` is normally NULL. Once round.c has isolated a failing input, it passes the
+ * error here, in a last attempt that only sets that input aside. */
+void jobq__inputs_begin(const jobq__inputs *inputs, size_t count,
+                        const jobq__input *set_aside_reason, jobq__round *round)
 {
     jobq__txn *txn = round->txn;
 
@@ -299,9 +299,9 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__in
         jobq__input *input = &round->inputs[round->input_count++];
 
         *input = inputs->items[i];
-        if (rejected) {
-            input->is_unreadable = rejected->is_unreadable;
-            input->problem = rejected->problem;
+        if (set_aside_reason) {
+            input->is_unreadable = set_aside_reason->is_unreadable;
+            input->problem = set_aside_reason->problem;
         } else {
             input->is_unreadable = !add_to_round(round, input);
             input->problem =

@@ -9,11 +9,16 @@
  * a "lane", where it does not hold up later jobs. That lane is not read again until its `condition`
  * holds, which here means that the first Export has ended.
  *
- * A lane is identified by its `selectors`: the limited or paused names, tags and arguments that its
- * jobs match. New jobs enter the group's `base` lane, which has no selectors and is the head of the
- * linked list of lanes. The "room" of a limit is the number of further jobs that it allows.
+ *     lane       jobs before            jobs afterwards
+ *     base       Export, Export, Mail   none
+ *     {Export}   none                   Export
  *
- * Jobs are admitted in rounds, each with one commit to the store. In a round, fairness.c calls:
+ * New jobs enter the group's `base` lane, which is the head of its linked list of lanes. Every
+ * other lane is identified by its `selectors`: the limited or paused names, tags and arguments that
+ * its jobs match, here {Export}.
+ *
+ * Jobs are admitted in rounds, each of which is one transaction (`txn`). In a round, fairness.c
+ * makes these calls, which are the last three sections of this file:
  *
  * 1. jobq__candidates_read, which peeks at the first jobs of each lane, and merges them into one
  *    sorted list of candidates.
@@ -21,9 +26,6 @@
  *    caller sets is_admitted on each one that it takes.
  * 3. jobq__candidates_finish, which moves the candidates that are in the wrong lane, and records
  *    what each lane waits for.
- *
- * In an "ordered" group, jobs run one at a time and none may overtake another. If the second Export
- * is held back there, Mail waits too.
  */
 #include "orchestration/limits/candidates.h"
 
@@ -34,13 +36,16 @@
 /* A round reads at most this many jobs, and one more per lane. Bodies may be large. */
 enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1, MAX_JOBS_WITH_BODIES = 200 };
 
+/* In an "ordered" group, jobs run one at a time and none may overtake another. If the second Export
+ * is held back there, Mail waits too. */
 static bool is_ordered(const jobq__candidates *self)
 {
     return self->group->usage.rule.ordered == JOBQ__ORDERED_YES;
 }
 
-/* Whether the group's next job may be in this lane. A lane whose limits are full is passed over,
- * except in an ordered group, which has to wait for it. */
+/* Whether the group's next job may be in this lane. The "room" of a limit is the number of further
+ * jobs that it allows. A lane without room is passed over, except in an ordered group, which has to
+ * wait for it. */
 static bool can_supply_next_job(const jobq__candidates *self, const jobq__lane *lane)
 {
     return is_ordered(self) || jobq__selectors_room(self->queue, lane->selectors) > 0;
@@ -150,8 +155,8 @@ static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
     return false;
 }
 
-/* Whether a job with `goes_first` keeps that position, instead of being sorted by priority and
- * time. */
+/* A job with `goes_first` is at the front of its lane because it was admitted once and then blocked
+ * again. Returns whether it keeps that position, instead of being sorted by priority and time. */
 static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
 {
     if (!is_ordered(self))
@@ -176,9 +181,9 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
     /* The job changes lanes if it matches a limit that its current lane does not wait for. */
     if (!jobq__selectors_include(source->selectors, selectors)) {
         candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
-        /* Groups are served in the order of their `turn`, which grows with each admission. A new
-         * lane keeps the group's current turn, so that admitting Mail jobs does not keep sending
-         * the waiting Export behind the exports of other groups. */
+        /* Groups take turns: the lowest `turn` is served first, and each admission raises the
+         * group's turn. A new lane (turn 0) takes the group's current turn and keeps it. Otherwise,
+         * each admitted Mail would send the waiting Export behind the exports of other groups. */
         if (candidate.lane->turn == 0)
             candidate.lane->turn = self->group->turn;
     }
@@ -204,6 +209,8 @@ static void collect_candidates(jobq__candidates *self)
     qsort(self->items, self->count, sizeof(*self->items), compare_candidates);
 }
 
+/* Fills each group's `items` with its sorted candidates. All lanes share one read and its size
+ * limit. The jobs' bodies are read only if they are needed to tell which limits apply. */
 void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count)
 {
     const bool with_bodies = count > 0 && jobq__rules_need_bodies(groups[0]->queue->rules);
@@ -248,8 +255,9 @@ static jobq__condition condition_of(const jobq__candidates *self, const jobq__ca
 {
     const uint8_t priority = candidate->job.priority;
 
-    /* The store has an index of lanes for each distinct condition (lanes.h). To keep the indexes
-     * few, a priority that is high enough is recorded as JOBQ__TOP_PRIORITY. */
+    /* Lanes with equal conditions share one stored list (lanes.h). To keep those lists few, the
+     * job's priority is recorded only if it is what holds the job back. JOBQ__TOP_PRIORITY passes
+     * every min_priority, and so means "does not wait for more urgent jobs". */
     return (jobq__condition){candidate->lane->selectors,
                              priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
 }
@@ -277,7 +285,7 @@ jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-/* Whether the job's lane, position or flags must change in the store. A move sets all three. */
+/* Whether the job's lane, position or `admission` flags must change. A move stores all three. */
 static bool needs_move(const jobq__candidate *candidate)
 {
     return candidate->lane != candidate->source ||
@@ -355,8 +363,9 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
     candidate->lane->has_jobs = true;
 }
 
-/* Whether no job was admitted from the lane, because it turned out to be empty, or to wait for more
- * than the previous round had recorded in stored_condition. */
+/* Whether reading the lane led to no admission, because the last round's information about it was
+ * too optimistic. Either the lane is empty, or its first job waits for more than stored_condition
+ * said, such as a second limit. */
 static bool was_read_in_vain(const jobq__lane *lane)
 {
     const bool has_stricter_condition =
@@ -366,8 +375,9 @@ static bool was_read_in_vain(const jobq__lane *lane)
     return lane->admitting == 0 && (!lane->has_jobs || has_stricter_condition);
 }
 
-/* Returns the number of lanes and jobs that were read in vain. The higher it is, the further the
- * next round reads ahead. */
+/* Updates the lanes, and adds the moves to the commit. Returns the number of lanes and jobs that
+ * were read in vain, from which the caller sets the next round's `lookahead`. If 100 held-back
+ * exports are ahead of a Mail, each round thus reads further, and a few rounds reach the Mail. */
 int64_t jobq__candidates_finish(jobq__candidates *self)
 {
     int64_t read_in_vain = 0;

@@ -397,7 +397,7 @@ static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
     rc = jobq__block_ready_jobs(scheduler->store, scheduler->id, scheduler->settings->lease_ms,
                                 scheduler->queues[i], scheduler->metrics);
     if (rc < 0)
-        scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
+        scheduler->reconcile->needed = scheduler->reconcile->needed_when_idle = true;
     /* A positive result means that another batch should follow. */
     queue->must_block_ready_jobs = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
     return rc < 0 ? rc : 0;

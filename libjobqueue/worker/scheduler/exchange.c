@@ -254,7 +254,7 @@ static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
     /* The store may have reserved jobs, or may still do so. The worker therefore reconciles now,
      * and again when it is idle. */
     if (is_outcome_unknown || fetch_timed_out)
-        scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
+        scheduler->reconcile->needed = scheduler->reconcile->needed_when_idle = true;
     if (is_outcome_unknown)
         mark_maybe_settled(scheduler, exchange->settle_count);
     complete_settlements(scheduler, exchange->settle_count);

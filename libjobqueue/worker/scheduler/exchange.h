@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange is the scheduler's main store call. In one round trip it settles (acknowledges)
- * ended jobs, stores progress, records that a job's last allowed attempt is starting
- * (write_ahead.h), and fetches new jobs.
+ * The "exchange" is a worker's main call to the store. To save round trips, this one call:
+ *
+ * - acknowledges the jobs that have ended;
+ * - stores the progress of running jobs;
+ * - records that a job is about to start, for the few jobs that need it (write_ahead.h);
+ * - fetches new jobs.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_EXCHANGE_H
 #define JOBQ_WORKER_SCHEDULER_EXCHANGE_H
@@ -10,12 +13,19 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
-/* Fetches up to `want` jobs, of which `want_rescued` may be jobs rescued from a dead worker.
- * Returns 0 or an error code. */
+/* Makes one exchange, which fetches up to `want` jobs. With 0, it only writes. Returns 0 or an
+ * error code.
+ *
+ * At most `want_rescued` of the jobs may be "rescued" ones, which were requeued because their
+ * worker died. Such a job may kill this worker too, so the caller takes few of them at a time. */
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued);
-/* In a worker without children: makes the writes that must precede the job's start
- * (jobq__write_ahead_missing_key_or_rate). Returns false if the job must not start now. In that
- * case `inflight` may no longer be valid. */
+
+/* A worker that runs jobs in its own process calls this just before a handler. It makes the writes
+ * that cannot wait until the handler returns: it releases the key of a job that is unique only
+ * until it starts, and reports the start to the job's rate limit. Most jobs need neither.
+ *
+ * Returns true if the job may start. Returns false if a write has failed or the job was ended
+ * meanwhile; `inflight` may then no longer be valid. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

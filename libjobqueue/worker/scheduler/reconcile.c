@@ -120,13 +120,13 @@ void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved
 
 /* A fetch that timed out here may still be executed by the store later, even after the
  * reconciliation that followed the timeout. It then reserves jobs that this worker does not know
- * of. The failed fetch therefore also sets `when_idle`, which requests a second reconciliation once
- * the worker has no jobs, before it treats the queues as empty. */
+ * of. The failed fetch therefore also sets `needed_when_idle`, which requests a second
+ * reconciliation once the worker has no jobs, before it treats the queues as empty. */
 void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
 {
-    if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)
+    if (!scheduler->reconcile->needed_when_idle || jobq__jobs_count(scheduler) > 0)
         return;
-    scheduler->reconcile->when_idle = false;
+    scheduler->reconcile->needed_when_idle = false;
     scheduler->reconcile->needed = true;
     jobq__scheduler_request_fetch(scheduler);
 }

@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads one job.
+-- Reads one job by its id. Depending on its state, a job is stored in one of two forms:
+--
+-- - A ready or reserved job is an "entry" of the Redis stream for its priority.
+-- - A delayed, blocked, done or dead job is a "record" in the queue's hash :jobs.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
@@ -19,12 +22,14 @@
 
 local queue, id = KEYS[1], ARGV[2]
 
--- The context that record_info() and entry_info() need. Their second argument, a paging cursor, is
--- empty here.
+-- Tells record_info() and entry_info(), which build the description, where and what to read.
 local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[3]), now = current_time()}
 
+-- Step 1: find the job. Its location is IN_RECORDS, "priority:entry id", or nil if it is missing.
 local location = locate(queue, id)
 if not location and ARGV[4] == '1' and not IS_CLUSTER then
+    -- A store-wide index names the queues that may have this id. On a Cluster, a script cannot read
+    -- that index or other queues, because they are in other hash slots.
     for name in candidate_queues(id) do
         queue = queue_key(name)
         source.queue, source.name, location = queue, name, locate(queue, id)
@@ -34,8 +39,7 @@ if not location and ARGV[4] == '1' and not IS_CLUSTER then
     end
 end
 
--- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
--- stream entries.
+-- Step 2: describe it. The argument '' is a paging cursor, which only lists of jobs need.
 if location == IN_RECORDS then
     return {record_info(source, '', id, read_record(queue, id))}
 elseif location then
@@ -43,8 +47,9 @@ elseif location then
     local stream = queue .. ':p' .. priority
     local job, encoded_meta = read_entry(stream, entry_id)
     if job then
-        local consumer, count = read_pending(stream, entry_id)
-        return {entry_info(source, '', priority, entry_id, consumer, count, job, encoded_meta)}
+        -- The consumer group knows who holds the entry, if anyone, and how often it was delivered.
+        local consumer, deliveries = read_pending(stream, entry_id)
+        return {entry_info(source, '', priority, entry_id, consumer, deliveries, job, encoded_meta)}
     end
 end
 return {}

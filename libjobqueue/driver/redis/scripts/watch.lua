@@ -1,24 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tells a worker that serves many queues when each of them next has work (watch.c). Work is a ready
--- or due job, or a round: a run of the coordinator, the code that applies limits, fires schedules
--- and advances flows. Only one process at a time holds the claim (lock) for a queue's round.
+-- Tells a worker that serves many queues when each of them next has work, so that it need not poll
+-- them (watch.c). Work is a ready or due job, or a "round": one run of the coordinator, the code
+-- that applies limits, fires schedules and advances chains and batches.
 --
--- For a queue without ready jobs, the script also requests a notification: it puts the channel that
--- all such workers share first in the queue's list of idle workers. The next script that wakes a
--- worker then publishes the queue's key on that channel (includes/notify.lua).
+-- A push may bring work sooner. For a queue without ready jobs, the script therefore also requests
+-- a notification: the next script that wakes a worker publishes the queue's key on the given
+-- channel (includes/notify.lua).
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
---   ARGV[2]     the channel
+--   ARGV[2]     the Pub/Sub channel, which all such workers share
 --   ARGV[3]     worker id
---   ARGV[4]     when Redis started (workers then get one lease period to reconnect)
+--   ARGV[4]     when Redis started (no lease expires until its worker has had time to reconnect)
 --
--- Returns a flat list with three durations in milliseconds, at most an hour, for each queue:
---   - until a job or a round of the coordinator is due
---   - until another process's claim ends (0: none), or until a job is due if that is sooner,
---     because a job need not wait for the claim
---   - until the lease of another worker expires
+-- Returns a flat list with three durations in milliseconds for each queue. They are capped at
+-- HOUR_MS, which also stands for "never".
+--
+--   due_in            until a job or a round is due
+--   locked_for        until that work is no longer locked by another process (0: not locked)
+--   lease_expires_in  until another worker's lease expires, so that its jobs must be requeued
+--
+-- The worker can act once both due_in and locked_for have passed.
 
 --- @include "includes/base"
 --- @include "includes/leases"
@@ -33,12 +36,14 @@ local function time_until(at)
     return math.max(0, math.min(at - now, HOUR_MS))
 end
 
--- Returns the three durations of a queue, and requests a notification unless it has ready jobs.
+-- Returns {due_in, locked_for, lease_expires_in} for one queue.
 local function watch_queue(queue)
     if has_ready_jobs(queue) then
-        return {0, 0, HOUR_MS}
+        return {0, 0, HOUR_MS} -- due now
     end
 
+    -- Request the notification. :idle has the channels of the queue's idle workers, and the score
+    -- 'inf' makes this one the first to be woken.
     local was_added = call('ZADD', queue .. ':idle', 'inf', channel) == 1
     if was_added or call('PTTL', queue .. ':idle') < HOUR_MS then
         call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)
@@ -47,11 +52,11 @@ local function watch_queue(queue)
     -- Most idle queues have nothing that could become due, which one command can tell.
     if call('EXISTS', queue .. ':delayed', queue .. ':expiry', queue .. ':workers',
         coordinator_keys(queue)) == 0 then
-        return {HOUR_MS, 0, HOUR_MS}
+        return {HOUR_MS, 0, HOUR_MS} -- never due
     end
 
     local job_at = next_job_time(queue)
-    local flags, round_at, claimed_until = queue_status(queue, now)
+    local flags, round_at, round_locked_until = queue_status(queue, now)
     if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then -- a round would let waiting jobs run
         round_at = now
     elseif round_at <= 0 then -- no round is planned
@@ -59,7 +64,8 @@ local function watch_queue(queue)
     end
     return {
         time_until(math.min(job_at, round_at)),
-        time_until(math.min(job_at, claimed_until)),
+        -- Only rounds are locked. If the lock ends in 5 s but a job is due in 2 s, this is 2 s.
+        time_until(math.min(job_at, round_locked_until)),
         time_until(next_rescue_time(queue, server_started_at, worker)),
     }
 end

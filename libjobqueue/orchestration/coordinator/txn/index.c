@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records which queues have schedules, flows or paused jobs, so that listing those need not read
- * every queue. Each queue has a key-value map (txn.h), and this index is the map of an internal
- * queue. An entry's key is one byte for the kind of data, followed by the queue's name. Its value
- * is empty.
+ * Records which queues have schedules, flows (chains and batches) or paused jobs, so that listing
+ * those need not read every queue.
+ *
+ * Each queue keeps such data in a sorted key-value map. The first byte of a key, its "kind", says
+ * what the key holds. The index is the map of an internal queue. If the queue "mail" has a
+ * schedule, the index has the key JOBQ__KEY_SCHEDULE + "mail", with an empty value.
+ *
+ * A map is accessed through a jobq__txn (txn.h). That keeps its first error in txn.error, so the
+ * calls on it need not be checked one by one.
  */
 #include "orchestration/coordinator/txn/index.h"
 
 #include "config/validate.h"
 #include "util/error.h"
 
+/* ---- the index ------------------------------------------------------------------------------- */
+
+/* Records that `queue` has keys of this kind. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue)
 {
     jobq__txn txn;
@@ -34,7 +42,7 @@ static bool names_a_queue(jobq_slice key)
     return jobq__is_queue_name(jobq__slice((const char *)key.p + 1, key.n - 1));
 }
 
-static void add_name(jobq__txn *txn, jobq_slice key, jobq_batch *out)
+static void add_queue_name(jobq__txn *txn, jobq_slice key, jobq_batch *out)
 {
     jobq_record *record = jobq_batch_add(out);
 
@@ -44,6 +52,8 @@ static void add_name(jobq__txn *txn, jobq_slice key, jobq_batch *out)
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
+/* Lists the queues that may have keys of this kind. Each becomes a record in `out`, of which only
+ * the field `queue` is set. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
 {
     jobq__txn txn;
@@ -56,17 +66,21 @@ int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
     while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
             if (names_a_queue(page.items[i].key))
-                add_name(&txn, page.items[i].key, out);
+                add_queue_name(&txn, page.items[i].key, out);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
 }
 
+/* ---- iterating over the keys of queues ------------------------------------------------------- */
+
+/* Calls `visit` for each key in one queue's map that starts with `prefix`. A nonzero result of
+ * `visit` ends the iteration and is returned. */
 int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
                    void *context)
 {
     enum { PAGE_KEYS = 200 };
-    jobq__buf last = {0};
+    jobq__buf last_key = {0};
     jobq_kv_range page;
     int rc;
 
@@ -75,22 +89,24 @@ int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq
 
         jobq__txn_init(&txn, store, queue);
         page = jobq__txn_prefix_range(&txn, prefix, PAGE_KEYS);
-        if (last.n > 0)
-            page.from = jobq__txn_key_after(&txn, jobq__slice(last.p, last.n));
+        if (last_key.n > 0)
+            page.from = jobq__txn_key_after(&txn, jobq__slice(last_key.p, last_key.n));
         jobq__txn_next_page(&txn, &page);
         rc = txn.error;
         for (size_t i = 0; i < page.count && rc == 0; i++) {
-            jobq__buf_reset(&last);
-            jobq__buf_add(&last, page.items[i].key.p, page.items[i].key.n);
-            rc = last.failed ? jobq__error_nomem() : visit(context, queue, page.items[i]);
+            jobq__buf_reset(&last_key);
+            jobq__buf_add(&last_key, page.items[i].key.p, page.items[i].key.n);
+            rc = last_key.failed ? jobq__error_nomem() : visit(context, queue, page.items[i]);
         }
         jobq__txn_free(&txn);
     } while (rc == 0 && page.more && page.count > 0);
-    jobq__buf_free(&last);
+    jobq__buf_free(&last_key);
     return rc;
 }
 
-/* `indexed_kind` selects the queues from the index, and `visited_kind` the keys within each. */
+/* Calls `visit` for the keys of `visited_kind` in every queue that the index lists under
+ * `indexed_kind`. The two differ for a kind that is not indexed itself. For example, the
+ * JOBQ__KEY_FLOW_DATA keys are in the queues that are listed under JOBQ__KEY_FLOW. */
 int jobq__index_each_key(jobq__store *store, jobq__key_kind indexed_kind,
                          jobq__key_kind visited_kind, jobq__key_visitor visit, void *context)
 {

@@ -12,13 +12,19 @@
 ) IS NOT NULL)
 
 -- name: jobs_to_change_lock
+-- :seqs are the primary keys that the caller has found for the requested job ids.
 -- params: seqs
 SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
 -- name: jobs_to_change_get
--- Returns the unreserved jobs of :source among :seqs, each with its position in :ids. `result` is 0
--- if the job can move. It cannot while a job waits for its unique key, or if that key is taken in
--- the target. :dead selects dead jobs instead of waiting ones.
+-- Returns those of the locked jobs that are waiting in :source or, if :dead is set, are dead there.
+-- id_index is the job's position in :ids, the requested ids. `result` says whether it can move:
+--
+--   0         yes, as always for a job that neither owns nor waits for a unique key
+--   EPENDING  no: this job or another is waiting for its unique key to be released
+--   EEXISTS   no: its unique key is taken in the target
+--
+-- state_or_worker is the job's state or, from FIRST_WORKER up, the worker that has reserved it.
 -- params: ids, seqs, source, target, dead
 SELECT FIELD(id, :ids) - 1 AS id_index,
     CASE
@@ -34,18 +40,21 @@ WHERE seq IN (:seqs) AND queue = :source AND state_or_worker < {FIRST_WORKER}
 ORDER BY id_index;
 
 -- name: job_queue_set
--- Moves one job. A job that has a group is blocked until its queue's limits admit it. The target's
--- limits apply from now on, so an admitted job is blocked again, and the group loses any suffix
--- that the source's limits added. :available_at gives such jobs their place in the group. Each
--- assignment sees the results of those before it.
+-- Moves one job. Most of the assignments are for a job in a group, a set of jobs that share rate or
+-- concurrency limits. Such a job is "blocked" until its queue's limits "admit" it, which makes it
+-- ready. A job that the source has admitted must still pass the target's limits, so it is blocked
+-- again. Its due time is lowered to :available_at, so that it stays ahead of the rest of its group.
+--
+-- MySQL assigns from left to right, so each assignment sees the results of those before it.
 -- params: seq, target, available_at
 UPDATE jobqueue_job
 SET available_at = IF(state_or_worker = {STATE_BLOCKED} OR admission & {ADMISSION_ADMITTED},
         LEAST(available_at, :available_at), available_at),
     queue = :target,
-    -- 0x01 is the internal group in which jobs without a group wait for a limit.
+    -- Restore the group with which the job was pushed. The source's limits may have added a suffix
+    -- to it, or have put a job without a group into the internal group 0x01.
     group_name = NULLIF({group_without_suffix}, X'01'),
-    -- An odd rank means that the job has not passed the limits yet.
+    -- `rank` encodes the priority. Its lowest bit means that the job is not admitted.
     admission = 0, rescued = 0, `rank` = `rank` | 1,
     state_or_worker = IF(state_or_worker IN ({STATE_DELAYED}, {STATE_DEAD}), state_or_worker,
         {ready_or_blocked}),
@@ -53,6 +62,7 @@ SET available_at = IF(state_or_worker = {STATE_BLOCKED} OR admission & {ADMISSIO
 WHERE seq = :seq;
 
 -- name: attachments_queue_set
--- Among a job's rows in jobqueue_attachment, the one with the empty name records its queue.
+-- Attachments are named values that are stored with a job, such as the results of its steps. An
+-- extra row with the empty name records the job's queue, so it must change too.
 -- params: seq, target
 UPDATE jobqueue_attachment SET value = :target WHERE job = :seq AND name = X'';

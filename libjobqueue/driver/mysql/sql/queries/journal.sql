@@ -1,14 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes and reads the journal (journal.c). The journal is the table of job events for the
--- coordinator, the code that applies limits and advances flows. A job that has a group is blocked
--- until the coordinator admits it, that is, makes it ready. An arrival is an entry that says how
--- many jobs of a group have become blocked.
+-- Writes and reads the journal (journal.c), a table of job events. The coordinator, the code that
+-- applies limits and advances chains and batches, reads the entries, acts on them and deletes them.
+--
+-- For example, the jobs of the group "acme" have a concurrency limit, so they start as "blocked". A
+-- push adds the entry "3 jobs of acme have become blocked", which is called an "arrival". The
+-- coordinator then makes as many of them ready as the limit allows. When one ends, another entry
+-- tells the coordinator that the next may run.
 --
 -- common.sql explains the notation, and ../schema.sql the columns.
 
+-- ---- writing entries ----------------------------------------------------------------------------
+
 -- name: journal_add
--- An arrival has its group in arrival_group, which is empty in all other entries.
+-- Inserts entries. Each kind uses only some columns (see the C type jobq_journal_entry). An arrival
+-- has its group in arrival_group, which is empty in all other entries. One index can thus sort
+-- arrivals by group, and the others by age.
 --
 -- The journal is never written with INSERT ... SELECT, because MariaDB would then lock the table's
 -- AUTO_INCREMENT counter for the whole statement, and all other writers would wait.
@@ -19,26 +26,36 @@ INSERT INTO jobqueue_journal (queue, kind, arrival_group, group_name, old_admiss
 VALUES [(:queue, :kind, :arrival_group, :group, :old_admission, :new_admission, :event, :reason,
     :count, :mark, :id, :header, :data),];
 
+-- ---- reading the jobs that entries will describe ------------------------------------------------
+
 -- name: journal_jobs_lock
--- This query and the next two read what is needed to write entries about the given jobs.
+-- Locks and reads jobs that are about to change, such as delayed jobs that have become due. :seqs
+-- are their primary keys.
 -- params: seqs
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
 -- name: expired_dead_lock
+-- Locks and reads dead jobs that are about to be deleted because their retention has ended.
 -- params: seqs
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker = {STATE_DEAD} AND keep_until <= {now}
 FOR UPDATE;
 
 -- name: blocked_jobs_get
+-- Reads those of the given jobs that are blocked now, so that the caller can report their arrival.
 -- params: ids
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 
+-- ---- keeping blocked jobs in order --------------------------------------------------------------
+
 -- name: overtaking_jobs_get
--- After the server's clock has stepped back, a newly blocked job could sort before older jobs of
--- its group. This returns such jobs, each with the latest available_at of its group, which the
--- caller then gives it. The subquery reads one index entry.
+-- Suppose that job A is blocked at 10:05, the server's clock steps back, and job B of the same
+-- group is blocked at 10:00. B would overtake A. This query returns each such B with `latest`, here
+-- 10:05, which the caller then gives it with available_at_set.
+--
+-- The subquery finds the last job of the same group (block_key) and priority (rank). It sorts by
+-- the columns of the index, so it reads only one index entry.
 -- params: ids
 SELECT j.seq, (
     SELECT b.available_at FROM jobqueue_job b FORCE INDEX (jobqueue_job_state)
@@ -56,15 +73,18 @@ ORDER BY latest;
 -- params: seqs, available_at
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET available_at = :available_at WHERE seq IN (:seqs);
 
+-- ---- reading and deleting entries ---------------------------------------------------------------
+
 -- fragment: entry_details
--- Large data is left out, because the entry may not fit into the caller's size limit.
--- journal_data_get fetches it if it does.
+-- small_data is NULL if an entry's data, such as a job's result, is large. The caller compares
+-- data_size with the bytes that it may still read, and fetches what fits with journal_data_get.
 old_admission, new_admission, event, reason, job_count, mark, job_id, header,
 IF(OCTET_LENGTH(data) <= {MAX_INLINE_BYTES}, data, NULL) AS small_data,
 OCTET_LENGTH(data) AS data_size
 
 -- name: journal_get
 -- Returns the oldest entries other than arrivals, and then the arrivals in the order of groups.
+-- :after_group continues from an earlier page, so that one busy group cannot hide the others.
 -- params: queue, max_entries, max_arrivals, after_group
 (SELECT seq, kind, group_name AS entry_group, {entry_details}
  FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)

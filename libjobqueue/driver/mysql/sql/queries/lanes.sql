@@ -1,23 +1,32 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads waiting jobs without locking them (peek), and moves them between lanes (lanes.c). A lane is
--- the waiting line of those jobs of a group to which the same limits and pauses apply. Its name,
--- stored in group_name, is the group's name with an optional suffix. The jobs of a lane are blocked
--- until the limits admit them, that is, make them ready.
+-- Lets the code that applies concurrency and rate limits read waiting jobs without locking them
+-- (peek), and move them between lanes. lanes.c runs these queries.
+--
+-- Jobs that share limits, such as those of the customer "acme", form a group. They are "blocked"
+-- until the limits "admit" them, which makes them ready. If acme's exports have a limit of their
+-- own, they move to a separate waiting line, a "lane", so that they do not hold up its other jobs.
+-- Three columns give a job's place:
+--
+--   group_name  the lane: "acme", or "acme" with a suffix for the exports
+--   block_key   sorts the blocked jobs by lane. It is normally "acme\0". A job that must go ahead
+--               of the rest of its lane has "acme", which sorts first.
+--   rank        the priority, as an even number if the job is admitted, and otherwise an odd one
 --
 -- A section in [brackets] is repeated for each element of its list parameters. The empty SELECT
 -- before it lets every repetition start with UNION ALL. common.sql explains the notation, and
 -- ../schema.sql the columns.
 
 -- fragment: peeked_columns
--- A blocked job's block_key is its lane's name and a zero byte. Without that byte, the job sorts
--- ahead of the rest of the lane (goes_first).
+-- What a peek returns for each job. `admission` has flags that say how the job counts against
+-- limits, and `seq` is its primary key.
 id, name, header, group_name, admission,
 failures OR crashes OR releases OR suspensions AS was_attempted, enqueued_at,
 block_key = group_name AS goes_first, `rank`, available_at, seq
 
 -- fragment: first_jobs_of_lanes(body)
--- Returns the first :limits blocked jobs of each of :lanes, labelled with its element of :indexes.
+-- For each i, returns the first limits[i] blocked jobs of lanes[i]. Their lane_index is indexes[i],
+-- which tells the caller which of its requests a row answers.
 SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
     SELECT CAST(:indexes AS SIGNED), {peeked_columns}, {body}
@@ -36,8 +45,8 @@ SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 {first_jobs_of_lanes(body)};
 
 -- name: admitted_peek
--- Returns jobs that are admitted but not reserved yet, for each of :ranks in turn. Each priority
--- has two ranks: an even one for admitted jobs, and an odd one for all others.
+-- Returns admitted jobs that no worker has reserved yet, for each of :ranks in turn. The caller may
+-- block them again, because a limit has changed or more urgent jobs have arrived.
 -- params: queue, ranks, limit
 SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
@@ -48,14 +57,17 @@ SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE F
 )] LIMIT :limit;
 
 -- name: movable_lock
+-- Locks the jobs for jobs_move. The caller uses the columns to skip a job that has changed since
+-- the peek, and to report the move in the journal of job events.
 -- params: seqs, queue
 SELECT seq, available_at, {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED}) AND queue = :queue
 FOR UPDATE SKIP LOCKED;
 
 -- name: jobs_move
--- Blocks each job in its new lane. The parameters are parallel lists. An odd rank means "not
--- admitted", and a block_key without the zero byte sorts ahead of the rest of the lane.
+-- Blocks each job in its new lane, even if it was admitted, so its rank becomes odd. Each parameter
+-- is a list with one element per job, which of_this_job picks. MySQL assigns from left to right, so
+-- block_key is built from the new group_name.
 -- params: seqs, lanes, times, flags, go_first
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_BLOCKED}, `rank` = `rank` | 1, group_name = {of_this_job(:lanes)},
