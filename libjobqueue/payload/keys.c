@@ -158,8 +158,8 @@ static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
  * belongs. A free slot is 0. Any other is the position of its key in the map, counted from 1. */
 static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
-    size_t mask = map->index_size - 1;
-    uint32_t *slots = (void *)(keys->slots.p + map->index_at);
+    size_t mask = map->table_size - 1;
+    uint32_t *slots = (void *)(keys->slots.p + map->table_offset);
     size_t i = hash_key(keys, key) & mask;
 
     while (slots[i] && !same_key(keys, keys->keys[map->first + slots[i] - 1], key))
@@ -171,17 +171,17 @@ static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__ke
  * Returns false if out of memory. */
 static bool grow_hash_table(jobq__keys *keys, jobq__map_keys *map)
 {
-    size_t size = map->index_size ? map->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
+    size_t size = map->table_size ? map->table_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
 
-    keys->slots.n = map->index_at;
+    keys->slots.n = map->table_offset;
     if (!jobq__buf_reserve(&keys->slots, size * sizeof(uint32_t)))
         return false;
     if (!keys->seeded)
         jobq__rng_bytes(keys->seed, sizeof(keys->seed));
     keys->seeded = true;
-    map->index_size = size;
+    map->table_size = size;
     keys->slots.n += size * sizeof(uint32_t);
-    memset(keys->slots.p + map->index_at, 0, size * sizeof(uint32_t));
+    memset(keys->slots.p + map->table_offset, 0, size * sizeof(uint32_t));
     for (size_t i = map->first; i < keys->count; i++)
         *find_slot(keys, map, keys->keys[i]) = (uint32_t)(i - map->first + 1);
     return true;
@@ -216,8 +216,8 @@ static bool contains_linear(const jobq__keys *keys, const jobq__map_keys *map, j
 void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
 {
     map->first = keys->count;
-    map->index_at = keys->slots.n;
-    map->index_size = 0;
+    map->table_offset = keys->slots.n;
+    map->table_size = 0;
 }
 
 /* Returns 0 if the key was added, 1 if the map already has it, or JOBQ_ENOMEM. */
@@ -231,9 +231,9 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
     if (!reserve_key(keys))
         return JOBQ_ENOMEM;
     /* The hash table of a large map is kept at most half full. */
-    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->index_size && !grow_hash_table(keys, map))
+    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->table_size && !grow_hash_table(keys, map))
         return JOBQ_ENOMEM;
-    if (map->index_size)
+    if (map->table_size)
         slot = find_slot(keys, map, key);
     if (slot ? *slot != 0 : contains_linear(keys, map, key))
         return 1;
@@ -246,5 +246,5 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
 void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map)
 {
     keys->count = map->first;
-    keys->slots.n = map->index_at;
+    keys->slots.n = map->table_offset;
 }

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detects duplicate keys in the maps that a payload reader has entered and not yet left. An integer
- * and its decimal string count as the same key, as in PHP arrays. Small maps are searched linearly.
- * Large maps use a randomly seeded hash table to resist hash flooding. Keys are kept on a stack,
- * with the innermost map's on top.
+ * Detects duplicate keys in the maps of a payload while it is read. As in PHP arrays, 1 and "1" are
+ * the same key. For each map, the reader calls jobq__keys_begin, then jobq__keys_add for each key,
+ * and then jobq__keys_end.
+ *
+ * Maps nest, so the keys are kept on a stack. After reading {"a": 1, "b": {"c": 2, it holds a, b
+ * and c. The next key is compared only with c, and the end of the inner map pops c.
+ *
+ * A small map is searched linearly. A large one gets a hash table, on a second stack.
  */
 #ifndef JOBQ_PAYLOAD_KEYS_H
 #define JOBQ_PAYLOAD_KEYS_H
@@ -23,36 +27,44 @@ enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_DECODED = 1 };
 
 typedef struct {
     uint64_t value; /* integer value or string offset */
-    uint64_t tag;   /* type and string length */
+    uint64_t tag;   /* 2 low bits for the integer type or the string's base, then its length */
 } jobq__key;
 
 /* One open map's part of the stacks. */
 typedef struct {
-    size_t first;      /* the position of its first key in jobq__keys.keys */
-    size_t index_at;   /* the byte offset of its hash table in jobq__keys.slots */
-    size_t index_size; /* the number of slots in that table; 0 during linear search */
+    size_t first;        /* the position of its first key in jobq__keys.keys */
+    size_t table_offset; /* the byte offset of its hash table in jobq__keys.slots */
+    size_t table_size;   /* the number of slots in that table; 0 during linear search */
 } jobq__map_keys;
 
+/* The two stacks of one reader. */
 typedef struct {
     jobq__key *keys; /* inline_keys or a heap array */
     size_t count, cap;
     /* The hash tables. A slot is a uint32_t: a key's position in its map, from 1, or 0 if free. */
     jobq__buf slots;
-    const char *bases[2];
-    uint64_t seed[2];
+    const char *bases[2]; /* the two buffers; the reader sets them before it adds a key */
+    uint64_t seed[2];     /* random, so that an attacker cannot choose colliding keys */
     bool seeded;
     jobq__key inline_keys[JOBQ__KEYS_INLINE];
 } jobq__keys;
 
-void jobq__keys_init(jobq__keys *keys); /* must not be moved afterwards */
+/* The struct points into itself, so it must not be moved afterwards. */
+void jobq__keys_init(jobq__keys *keys);
+/* Empties the stacks for the next payload. Small allocations are kept. */
 void jobq__keys_reset(jobq__keys *keys);
 void jobq__keys_free(jobq__keys *keys);
 
+/* Enters a map, and initializes *map for the next two functions. */
 void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
-/* Adds a key to the innermost map. Returns 0, 1 for a duplicate, or JOBQ_ENOMEM without setting the
- * thread's error. */
+
+/* Adds a key to `map`, which must be the innermost one. A string key's text must be at
+ * keys->bases[base] + offset. Returns 0 if it was added, 1 if it is a duplicate, or JOBQ_ENOMEM,
+ * for which the caller sets the error message. */
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *key, int base,
                    size_t offset);
+
+/* Leaves the innermost map, and pops its keys and its hash table. */
 void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map);
 
 #endif

@@ -54,12 +54,10 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * Each received envelope has a JobStamp, on which the bundle's middleware and listeners record how the attempt went.
  * This class reads the stamp to settle the job, that is, to store its outcome.
  *
- * Messenger cannot see an attempt fail if the process times out or crashes. After such an "abort", the next delivery
- * calls no handler. AbortMiddleware throws JobStamp::$previousAttemptError instead, so that Messenger's retry strategy
- * applies.
- *
  * A handler can use the service Steps to store the results of its parts (steps) with the job, to register functions
  * that reverse them (undos), and to send child messages and wait for their results. A child's job has a `flowId`.
+ *
+ * The sections are: sending, support for steps, preparing a push or retry, receiving, settling, inspecting, helpers.
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
@@ -102,8 +100,8 @@ final class Transport implements
 
     /**
      * @internal use TransportFactory
-     * @param string $storeKey equal for transports that have the same DSN and connection options
-     * @param string $location equal for transports that have the same DSN, prefix and schema
+     * @param string $storeKey identifies the connection (DSN and options), which the transports of one pool must share
+     * @param string $location identifies the data (DSN, prefix and schema), which different connections may share
      * @param float $redeliverTimeout seconds until the message of a killed worker, or one that a listener skipped, is
      *     delivered again
      * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is
@@ -123,6 +121,8 @@ final class Transport implements
         private readonly LoggerInterface $logger,
         public readonly bool $tracing = false,
     ) {}
+
+    // ---- Sending ----------------------------------------------------------------------------------------------------
 
     /** Pushes a new job. If Messenger sends a received message for a retry, its existing job is retried instead. */
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
@@ -161,7 +161,8 @@ final class Transport implements
         $delay = self::delaySeconds($envelope);
         // The job has unlimited tries (0), because Messenger's retry strategy decides when to give up.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $origin->job->context ?? []];
-        // A copy must keep its stamps, even if the original was a rerun. See hasStampsOfEarlierJob().
+        // This key marks an operator's rerun of a finished job, and makes decode() drop the stamps of earlier attempts.
+        // A copy must keep those stamps.
         unset($options['context']['$rerun_of']);
         $options += PayloadBuilder::options($envelope);
 
@@ -185,6 +186,8 @@ final class Transport implements
     {
         return max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
     }
+
+    // ---- Support for steps ------------------------------------------------------------------------------------------
 
     /**
      * Returns the arguments with which Steps pushes the message as a child of the running job.
@@ -263,7 +266,14 @@ final class Transport implements
         }
     }
 
-    /** @return array<string, mixed> */
+    // ---- Preparing a push or retry ----------------------------------------------------------------------------------
+
+    /**
+     * Translates a message's options into arguments of Queue::push(). A debounced message is a delayed unique job that
+     * each further dispatch replaces.
+     *
+     * @return array<string, mixed>
+     */
     private static function pushOptions(JobOptions $job, string $class, float $delay): array
     {
         $options = ['delay' => $delay, 'priority' => $job->priority, 'group' => $job->group, 'tags' => $job->tags];
@@ -314,7 +324,8 @@ final class Transport implements
             ),
         );
 
-        // HandledStamps are rebuilt from the progress note, which has a size limit and cannot remove a stored stamp.
+        // HandledStamps are rebuilt from the progress note. That fails if the note is too long, or if the attempt has
+        // removed a HandledStamp that is in the stored message, because the note can only add stamps.
         $noteFits = strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES;
         $removedHandlers = array_diff(self::succeededHandlers($stored), self::succeededHandlers($envelope));
 
@@ -334,7 +345,8 @@ final class Transport implements
     {
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
         $stamp = $envelope->last(JobStamp::class);
-        // A handler that uses steps must run again if it has called Steps::fail(), or if its undos may still be needed.
+        // `stepHandler` names the handler that uses steps. Later attempts must not skip it if it has called
+        // Steps::fail(), or if it has undos, which can run only inside that handler.
         $unfinished = $stamp?->hasUndos || $stamp?->explicitFailure ? [(string) $stamp->stepHandler] : [];
         $handlers = array_diff(self::succeededHandlers($envelope), $unfinished);
 
@@ -364,6 +376,8 @@ final class Transport implements
             ? $cause->getPrevious()
             : $cause;
     }
+
+    // ---- Receiving --------------------------------------------------------------------------------------------------
 
     /**
      * @param int $fetchSize a hint of Symfony 8.1, which is ignored
@@ -403,6 +417,7 @@ final class Transport implements
                 'error' => $e->getMessage(),
                 'exception' => $e,
             ]);
+            // The undos of its steps stay pending, because no handler can run without the message.
             $job->fail($e, undo: false);
 
             return null;
@@ -416,7 +431,11 @@ final class Transport implements
         return self::withHandledStamps($envelope, $info->progress['note'] ?? '');
     }
 
-    /** Adds the retry count and the last error, as Messenger would have done when sending the message for a retry. */
+    /**
+     * Adds the retry count and the last error, as Messenger would have done when sending the message for a retry.
+     *
+     * @param \Throwable|null $abort a timeout or crash that Messenger has yet to see, from unreportedAbort()
+     */
     private static function withRetryStamps(Envelope $envelope, Job $job, ?JobInfo $info, ?\Throwable $abort): Envelope
     {
         // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it.
@@ -453,6 +472,9 @@ final class Transport implements
     }
 
     /**
+     * Messenger cannot see an attempt fail if the process times out or crashes. After such an "abort", the next
+     * delivery calls no handler. AbortMiddleware throws an error instead, so that Messenger's retry strategy applies.
+     *
      * Returns the error that this delivery must report instead of calling the handlers, or null. The causes are too
      * many crashes, or a last attempt that timed out, called exit() or got no outcome from its batch handler.
      */
@@ -485,6 +507,8 @@ final class Transport implements
             : RecordedException::applyTrace(new AttemptAbortedException($message), $info?->lastError);
     }
 
+    // ---- Settling ---------------------------------------------------------------------------------------------------
+
     /**
      * Removes the message, or keeps it as a dead job if JobStamp::$deadJobError is set. The stamp determines the
      * outcome, so reject() does the same. An envelope from all() or find() is not reserved, and its stamp has no `job`.
@@ -506,6 +530,12 @@ final class Transport implements
         });
     }
 
+    /**
+     * Ends a job that this process has received: as a dead job with $failure, and otherwise as finished.
+     *
+     * With `undo: false`, the job dies at once, without reversing its steps. If the handler had asked for a rollback,
+     * SuspensionBoundary would have run the undos before Messenger saw the failure.
+     */
     private static function finishReserved(JobStamp $stamp, Job $job, Envelope $envelope, ?\Throwable $failure): void
     {
         if ($failure !== null) {
@@ -549,7 +579,7 @@ final class Transport implements
             if ($stamp->attemptError !== null) {
                 $job->fail(self::causeOf($stamp->attemptError) ?? $stamp->attemptError, undo: false);
             } elseif ($stamp->inPool) {
-                $job->delete(); // jobqueue:work stores $stamp->result itself.
+                $job->delete(); // The worker is jobqueue:work, which stores $stamp->result itself.
             } else {
                 $job->done($stamp->result);
             }
@@ -610,6 +640,8 @@ final class Transport implements
         }
     }
 
+    // ---- Inspecting and setting up the queue ------------------------------------------------------------------------
+
     /** Counts the messages that can be received now, as the Doctrine transport does. */
     public function getMessageCount(mixed ...$arguments): int
     {
@@ -656,6 +688,7 @@ final class Transport implements
     /** @internal */
     public function stats(): Stats
     {
+        // Only the current counts are needed, and no minutes of history.
         return $this->translateErrors(fn() => $this->store->stats($this->queue, minutes: 0));
     }
 
@@ -706,6 +739,8 @@ final class Transport implements
 
         return $envelope->with(new JobStamp($this, $info->id, dead: $info->state === State::Dead));
     }
+
+    // ---- Helpers ----------------------------------------------------------------------------------------------------
 
     /** Returns the envelope that is stored in the job's payload, with the job's id. Throws if it cannot be decoded. */
     private function decode(Job|JobInfo $job): Envelope

@@ -55,7 +55,7 @@ static void fail_because_of_child(jobq_job *job, const char *child_id)
     jobq__format(cause, sizeof(cause),
                  "an undo of the child job %s has failed; retry this job to continue both",
                  child_id);
-    jobq__undo_refuse(job, cause);
+    jobq__undo_fail_rollback(job, cause);
 }
 
 /* Cancels the child jobs, because one that is still running could have its effect after the undos.
@@ -91,7 +91,7 @@ static int prepare_undo_run(jobq_job *job)
 
     /* No undo is left if a worker crashed after the last one, before it could end the job. */
     if (run->undos.pending == 0)
-        jobq__undo_finish(job);
+        jobq__undo_complete_rollback(job);
     else if (!run->undos.has_begun)
         rc = stop_child_jobs(job);
     run->is_prepared = rc == 0;
@@ -119,7 +119,7 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
         step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
     if (is_next_to_undo && !has_undo) {
         /* A deployment has removed the undo, so the job ends as undo_failed. */
-        jobq__undo_refuse(
+        jobq__undo_fail_rollback(
             job, "the handler no longer gives it an undo; restore that, and retry the job");
     } else if (is_next_to_undo) {
         *begun_out = step;

@@ -1,24 +1,35 @@
 /* SPDX-License-Identifier: MIT
  *
- * A "call" is a step in which a handler pushes other jobs, its children, and waits for them. (A
- * step is a named part of a handler whose outcome is stored for later runs of the job.) The parent
- * waits by being "suspended": it returns to its queue, and its handler later runs again from the
- * top.
+ * Lets a handler push other jobs, its children, and wait for their results, as in
+ * $job->callAll('resize', $children). Such a "call" is a step: a named part of a handler whose
+ * state is stored for later runs of the job.
+ *
+ * The parent occupies no process while it waits. It is "suspended": it returns to its queue, and
+ * its handler later runs again from the top. The handler thus reaches the same call several times.
  */
 #ifndef JOBQ_API_STEPS_CALL_H
 #define JOBQ_API_STEPS_CALL_H
 
 #include "orchestration/steps/store.h"
 
-/* Implements jobq_job_call after jobq__step_begin, which has set `begun` and *step_out. It pushes
- * the children, keeps waiting or collects their outcomes, and updates *step_out. `children_out` has
- * one element per child. Returns 0 or an error code. */
+/* Advances the call each time that the handler reaches it:
+ *
+ * - The first time, it pushes the children in `request` and suspends the job.
+ * - While children are unfinished, it suspends the job again.
+ * - Once they have ended, it puts the outcome of each into the array `children_out`.
+ *
+ * The caller first gets `begun` and *step_out from jobq__step_begin. This updates *step_out, the
+ * state of the call as a whole. Returns 0 or an error code. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out);
-/* Cancels the children of a call whose parent is being undone (compensated, as in a saga), and
- * makes the dead ones undo their own steps. While a child is active, the parent is suspended for at
- * most `wait_ms`. *failed_id_out is a child that could not be undone, or NULL. Returns 0 or an
- * error code. */
+
+/* Stops the children of the call `stored` before their parent `job` is rolled back (undo.h). A
+ * child could otherwise have its effect after the rollback. Unfinished children are cancelled, and
+ * dead ones are made to roll back their own steps.
+ *
+ * If a child is still active, this suspends the parent for at most `wait_ms`, and its next run must
+ * call this again. Otherwise *failed_id_out is the id of a child whose rollback has failed, or
+ * NULL. Returns 0 or an error code. */
 int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out);
 

@@ -94,7 +94,7 @@ static int load_if_stored(jobq_job *job)
 /* ---- ending the job -------------------------------------------------------------------------- */
 
 /* Ends a job that has no undo left, with the error for which it gave up. */
-void jobq__undo_finish(jobq_job *job)
+void jobq__undo_complete_rollback(jobq_job *job)
 {
     const jobq__undo_request *request = &job->undo_run->undos.request;
     jobq__job_error error = {0};
@@ -128,7 +128,7 @@ static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
 }
 
 /* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
-void jobq__undo_refuse(jobq_job *job, const char *cause)
+void jobq__undo_fail_rollback(jobq_job *job, const char *cause)
 {
     const jobq__stored_step *next = &job->undo_run->undos.next;
 
@@ -149,7 +149,7 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
                                           jobq__slice_text(record->error_where),
                                           jobq__slice_text(record->error_trace)});
     else if (job->undo_run && job->undo_run->undos.pending == 1) /* this was the last one */
-        jobq__undo_finish(job);
+        jobq__undo_complete_rollback(job);
 
     /* This stops the handler. The job runs again at once, unless it was ended above. */
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
@@ -228,13 +228,13 @@ static int handle_return_without_steps(jobq_job *job)
                      "the handler first reached step \"%s\", which has no stored outcome; leave "
                      "that step out while the job is being undone, and retry the job",
                      undo_run->skipped_step);
-        jobq__undo_refuse(job, message);
+        jobq__undo_fail_rollback(job, message);
     } else if (undos.pending > 0) {
         jobq__undos_explain_return(&undos, message, sizeof(message));
         end_with_message(job, undo_run ? JOBQ__REASON_UNDO_FAILED : JOBQ__REASON_NOT_RETRYABLE,
                          message);
     } else if (undo_run) {
-        jobq__undo_finish(job);
+        jobq__undo_complete_rollback(job);
     }
     return 0;
 }

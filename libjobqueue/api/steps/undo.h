@@ -1,37 +1,60 @@
 /* SPDX-License-Identifier: MIT
  *
- * The beginning and the end of a run that undoes its job.
+ * Rolls back a job that has given up or was cancelled, like the compensations of a saga.
  *
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step when its job gives up, like a
- * compensation in a saga.
+ * not repeat it. A step can have an "undo", a function that reverses it. Only the handler can
+ * supply that function, so the handler runs once more for each undo, newest first.
  *
- * The handler runs once more for each undo that is "pending" (has yet to succeed), newest first.
+ * For example, a job completes the steps "reserve" and "charge", and then gives up (its handler
+ * fails it on purpose, or does not catch the failure of a step):
+ *
+ * 1. The next run replays the stored steps up to "charge", calls its undo, and ends.
+ * 2. The run after that undoes "reserve", and makes the job dead with its original error.
+ *
+ * These two are "undo runs". If an undo cannot succeed, the job dies with the reason undo_failed.
  */
 #ifndef JOBQ_API_STEPS_UNDO_H
 #define JOBQ_API_STEPS_UNDO_H
 
 #include "orchestration/steps/store.h"
 
+/* The type of job->undo_run, which is NULL in an ordinary run. */
 struct jobq__undo_run {
-    jobq__undos undos;        /* as they were when the run began */
-    bool is_prepared;         /* begin.c has made its checks before the first step */
-    const char *skipped_step; /* the first step reached that has no stored outcome, or NULL */
+    jobq__undos undos; /* how many were left when the run began, and which is next */
+    bool is_prepared;  /* begin.c has done what precedes the replay, such as stopping child jobs */
+    /* The first step that could not be replayed because it has no stored outcome, or NULL. The
+     * job's error names it if the run then never reaches the step to undo. */
+    const char *skipped_step;
 };
 
-/* Reads the job's steps, once. Sets job->undo_run if the job is being undone, and discards the
- * steps if it was undone and has been retried since. Returns 0 or an error code. */
+/* ---- the start of a run ---------------------------------------------------------------------- */
+
+/* Reads the job's stored steps, unless that is done already, and sets job->undo_run if this is an
+ * undo run. If an operator has retried the job after its rollback, this discards the undone steps
+ * so that they run again. Returns 0 or an error code. */
 int jobq__undo_load(jobq_job *job);
-/* Ends the run after an undo has succeeded or failed for good. The job becomes dead if the undo has
- * failed, or was the last one of a job that gave up. Otherwise the job runs again at once. */
+
+/* ---- the end of a run ------------------------------------------------------------------------ */
+
+/* Call when `undo` has succeeded or failed for good. Sets *step_out so that the handler stops. The
+ * job becomes dead if the undo has failed or has completed the rollback, and otherwise runs again
+ * at once. */
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out);
-/* Ends a job that has no undo left, with the error for which it gave up. */
-void jobq__undo_finish(jobq_job *job);
-/* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
-void jobq__undo_refuse(jobq_job *job, const char *cause);
-/* Fails the job if this run has bypassed a step of an earlier run whose undo is pending. `verb` is
- * "returned" or "committed", for the message. Returns 1 if it failed the job, 0 if not, or an error
- * code. */
+
+/* Call when no undo is left. Makes the job dead with the error that caused the rollback. */
+void jobq__undo_complete_rollback(jobq_job *job);
+
+/* Call when the next undo cannot run, for example because a deployment has removed it. Makes the
+ * job dead as undo_failed, with `cause` in its error message. */
+void jobq__undo_fail_rollback(jobq_job *job, const char *cause);
+
+/* Guards an ordinary run. Suppose that the first try ran "charge", which has an undo, and this try
+ * took a branch without that step. The job would succeed with a charge that its handler knows
+ * nothing of, so this function fails it.
+ *
+ * `verb` tells the error message what the handler has just done: "returned", or "committed" (made
+ * its steps final). Returns 1 if it failed the job, 0 if not, or an error code. */
 int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb);
 
 #endif

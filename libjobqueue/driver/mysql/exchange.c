@@ -8,9 +8,10 @@
  * jobs at once. If that matches too few rows (a mismatch), for example because a lease was lost,
  * the transaction is rolled back and the jobs are settled one by one.
  *
- * Both paths append the reserved jobs to exchange->out. They
- * also read a mysql_status: the server's time, the worker's record, and whether jobs are ready or
- * due.
+ * Both paths append the reserved jobs to exchange->out. They also fill `status` (mysql_status) with
+ * the server's time, the worker's record, and whether jobs are ready or due.
+ *
+ * The entry point is jobq__mysql_exchange, at the end. run_exchange chooses the path.
  */
 #include "driver/mysql/exchange.h"
 
@@ -40,6 +41,8 @@ static bool has_reserved_jobs(const exchange_call *call)
     return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
 }
 
+/* ---- the slow path --------------------------------------------------------------------------- */
+
 static bool requeues_any_job(const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count; i++)
@@ -58,9 +61,9 @@ static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64
     return rc;
 }
 
-/* Settling a job can add an event to its queue's journal, for example to advance the job's batch.
- * This tells the worker to process such events now, through the per-queue output
- * exchange->status. */
+/* Settling a job can leave follow-up work, such as advancing the job's batch. That is recorded as
+ * an event in the queue's journal. This tells the worker to process such events now, through
+ * exchange->status, an optional output with one element per queue. */
 static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
 {
     for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
@@ -68,7 +71,8 @@ static void report_new_journal_events(mysql_store *store, jobq_exchange *exchang
             mark_due(&exchange->status[i], now_ms);
 }
 
-/* Starts the slow path's transaction and leaves it open. Returns 0, SETTLE_MISMATCH or an error. */
+/* Starts the transaction and leaves it open for jobq__mysql_run_operation to commit. Returns 0,
+ * SETTLE_MISMATCH or an error. */
 static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
     jobq_exchange *exchange = call->exchange;
@@ -79,8 +83,8 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
     if (requeues_any_job(exchange))
         status->any_rescued = true;
 
-    /* The worker's row must be locked before its jobs, the order in which maintenance locks
-     * them. */
+    /* This write comes first because it locks the worker's row. Maintenance also locks a worker
+     * before its jobs, and the opposite order could deadlock. */
     exchange->running_stored = false;
     if (rc == 0 && exchange->running_count)
         rc = store_running_list(store, exchange, status->worker);
@@ -112,9 +116,11 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
         rc = settle_and_reserve(store, call, status);
     }
     if (check_ready && !status->any_ready)
-        exchange->exhausted = true;
+        exchange->exhausted = true; /* tells the worker that no ready job is left */
     return rc;
 }
+
+/* ---- the fast path --------------------------------------------------------------------------- */
 
 /* Returns the total payload size of the jobs that this exchange has reserved so far. */
 static size_t reserved_bytes(const exchange_call *call)
@@ -178,9 +184,12 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
     return rc;
 }
 
-/* Sets exchange->ready_jobs_locked if jobs are ready, but none was reserved because other
- * transactions had locked them. Also sets store->contended, which keeps the next wait from spinning
- * on them. */
+/* ---- results for the worker ------------------------------------------------------------------ */
+
+/* Reserving skips the jobs that other transactions have locked, so an empty result does not prove
+ * that the queues are empty. This sets exchange->ready_jobs_locked in that case, so that a worker
+ * with stop_when_empty does not exit. It also sets store->contended, which keeps the next wait from
+ * spinning on those jobs. */
 static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
                               const mysql_status *status)
 {
@@ -201,8 +210,9 @@ static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
     return 0;
 }
 
-/* Returns the time and the next due time of maintenance to the caller. The status was read before
- * the jobs were settled, so their new delays and retentions are added here. */
+/* Copies the status to the exchange's outputs. next_due_ms tells the worker when maintenance is
+ * next needed: when a delay, a lease or the retention of a finished job ends. The status was read
+ * before the jobs were settled, so their new delays and retentions are added here. */
 static void report_status(jobq_exchange *exchange, const mysql_status *status)
 {
     exchange->now_ms = status->now_ms;
@@ -220,6 +230,8 @@ static void report_status(jobq_exchange *exchange, const mysql_status *status)
             jobq__keep_earliest(&exchange->next_due_ms, status->now_ms + settlement->keep_ms);
     }
 }
+
+/* ---- the operation --------------------------------------------------------------------------- */
 
 /* One try of the exchange. After an error such as a deadlock, jobq__mysql_run_operation calls this
  * again if store->should_retry is set. */
@@ -251,6 +263,8 @@ static int run_exchange(mysql_store *store, void *context)
 
 int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
 {
+    /* If the reply is lost, the outcomes may or may not be stored. MYSQL_REPORT_UNKNOWN reports
+     * that as JOBQ_EUNKNOWN. Leases need the server's start time: a restart extends them. */
     const int flags =
         MYSQL_NEEDS_SERVER_START | (exchange->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
     mysql_store *store = handle;
@@ -263,8 +277,8 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
     if (rc < 0)
         jobq__sql_truncate_batch(exchange->out, call.start);
 
-    /* The polling interval grows while the worker waits for jobs. Any activity or error resets it
-     * to 0, and the worker counts as active until a wait raises it again. */
+    /* An idle worker polls for jobs at growing intervals. Any activity or error resets the
+     * interval, so 0 means that the worker has been active since its last wait. */
     if (rc < 0 || exchange->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
     jobq__mysql_prepare_next_wait(store, exchange, rc, /* active */ store->poll_interval_ms == 0);

@@ -7,8 +7,13 @@
  * - The control version, a counter of pauses, restarts and cancel requests, has changed.
  * - The coordinator, which applies limits and fires schedules, must run for one of its queues.
  *
- * A worker with many queues passes a watch: a list of queues that one query checks together. A
- * producer can instead wait until one job has finished. A due time of 0 means never.
+ * The entry point is jobq__sqlite_wait, at the end. Its parameters say what to wait for:
+ *
+ *   queues  work in one of these queues, which are checked with one query each
+ *   watch   the same for a worker with very many queues, which one query checks together
+ *   job     the end of one job, for a producer that wants its result
+ *
+ * A due time of 0 means never.
  */
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -24,8 +29,9 @@ enum {
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-/* Returns 1 if the queue has work now, 0 if not, or an error. Lowers *due_out to the time of its
- * next work. Without a queue, it only reads the next due time and the control version. */
+/* Returns 1 if the queue has work now, 0 if not, or an error. With `include_coordinator`, a due run
+ * of the coordinator counts as work. Lowers *due_out to the time of the next work. If `queue` is a
+ * NULL slice, this only reads the next due time and the control version. */
 static int check_queue(sqlite_store *store, jobq_slice queue, bool include_coordinator,
                        int64_t *due_out, int64_t *control_version_out)
 {
@@ -61,7 +67,8 @@ int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t coun
     return has_work;
 }
 
-/* Returns 1 if the awaited job has finished or does not exist. Returns 0 if `id` is absent. */
+/* Returns 1 if the awaited job has finished or does not exist, 0 if not, or an error. `id` is a
+ * NULL slice if the caller awaits no job. */
 static int has_job_finished(sqlite_store *store, jobq_slice id)
 {
     int is_unfinished;
@@ -72,7 +79,9 @@ static int has_job_finished(sqlite_store *store, jobq_slice id)
     return is_unfinished < 0 ? is_unfinished : !is_unfinished;
 }
 
-static int find_work(sqlite_store *store, jobq_watch *watch)
+/* Records in `watch` which of its queues have work, whether any can be done now (is_due), and when
+ * more is due (timer_ms). Returns 0 or an error. */
+static int fill_watch(sqlite_store *store, jobq_watch *watch)
 {
     sqlite_rows rows = jobq__sqlite_query(
         store, SQL_FIND_WORK,
@@ -85,14 +94,14 @@ int jobq__sqlite_watch(void *store, jobq_watch *watch)
 {
     const int rc = jobq__sqlite_enter(store);
 
-    return rc ? rc : jobq__sqlite_leave(store, find_work(store, watch));
+    return rc ? rc : jobq__sqlite_leave(store, fill_watch(store, watch));
 }
 
 /* Returns 1 if a watched queue has work now. Lowers *due_ms to the time of their next work, which
  * is converted from the monotonic clock to the store's. */
 static int check_watch(sqlite_store *store, jobq_watch *watch, int64_t *due_ms)
 {
-    const int rc = find_work(store, watch);
+    const int rc = fill_watch(store, watch);
 
     if (watch->timer_ms)
         jobq__keep_earliest(due_ms,
@@ -104,13 +113,13 @@ static int check_watch(sqlite_store *store, jobq_watch *watch, int64_t *due_ms)
 
 typedef struct {
     const jobq_wait *params;
-    int64_t recheck_at_ms; /* monotonic */
+    int64_t recheck_at_ms; /* when to check even an unchanged database; monotonic */
     int64_t due_ms;        /* when the next delayed job or timer is due, 0 = never */
 } wait_state;
 
 /* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
  * nothing was found, or an error. */
-static int check_store(sqlite_store *store, wait_state *state)
+static int find_wake_reason(sqlite_store *store, wait_state *state)
 {
     const jobq_wait *params = state->params;
     int64_t control_version = 0;
@@ -133,9 +142,10 @@ static int check_store(sqlite_store *store, wait_state *state)
     return 0;
 }
 
-/* Like check_store, but returns 0 at once if no other connection has committed since the previous
- * one. An idle poll then has the same cost for any number of queues. */
-static int check_store_if_changed(sqlite_store *store, wait_state *state, int64_t now_ms)
+/* Like find_wake_reason, but returns 0 at once if the database has not changed since the last
+ * check. SQLite's data_version shows that: it changes whenever another connection commits. An idle
+ * poll then has the same cost for any number of queues. */
+static int find_wake_reason_if_changed(sqlite_store *store, wait_state *state, int64_t now_ms)
 {
     int64_t version = 0;
     const int rc = jobq__sqlite_select_integer(store, SQL_GET_DATA_VERSION, NO_ARGS, &version);
@@ -144,7 +154,7 @@ static int check_store_if_changed(sqlite_store *store, wait_state *state, int64_
         return rc;
     store->polled_data_version = version;
     state->recheck_at_ms = now_ms + RECHECK_MS;
-    return check_store(store, state);
+    return find_wake_reason(store, state);
 }
 
 static int64_t time_until_due_ms(const sqlite_store *store, const wait_state *state)
@@ -170,7 +180,7 @@ int jobq__sqlite_wait(void *store, const jobq_wait *params)
 
         if (rc < 0)
             return rc;
-        outcome = jobq__sqlite_leave(store, check_store_if_changed(store, &state, now_ms));
+        outcome = jobq__sqlite_leave(store, find_wake_reason_if_changed(store, &state, now_ms));
         if (outcome != 0)
             return outcome;
         due_in_ms = time_until_due_ms(store, &state);

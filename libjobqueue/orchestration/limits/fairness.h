@@ -2,10 +2,12 @@
  *
  * Shares a queue fairly between groups of jobs, such as customers, by stride scheduling.
  *
+ * A group's jobs wait in the state "blocked" until they are "admitted", that is, made ready for
+ * workers. admission.c admits jobs in transactions called rounds, and this module chooses whose.
+ *
  * Each group has a "turn", the virtual time at which it is served next. The group with the earliest
- * turn has one blocked job admitted (made ready). Its turn then advances by its stride, which is
- * inversely proportional to its weight. Groups with the weights 2 and 1 thus get two jobs and one
- * job out of every three. admission.c calls this in each iteration ("round") of the coordinator.
+ * turn has one job admitted. Its turn then advances by its stride, which is inversely proportional
+ * to its weight. Groups with the weights 2 and 1 thus get two jobs and one job out of every three.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
 #define JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
@@ -13,7 +15,8 @@
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/limits/state.h"
 
-/* The most extra jobs or groups that a round reads to get past those that cannot run. */
+/* The first jobs or groups in line may be unable to run, for example because of a pause. A round
+ * then reads up to this many more, to find some that can. */
 enum { JOBQ__MAX_LOOKAHEAD = 500 };
 
 /* A place in the order in which groups are served. */
@@ -22,14 +25,20 @@ typedef struct {
     jobq_slice group; /* the name breaks ties */
 } jobq__place;
 
-/* Moves the turn of a group that is new or could not run up to `clock`, the queue's virtual time,
- * so that it earns no credit for its absence. Call it for each loaded group. */
+/* A group that is new or could not run for a while has a turn far in the past, and would be served
+ * alone until it had caught up. This moves its turn up to `clock`, the queue's virtual time. Call
+ * it for each group that a round reads from the store. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock);
-/* Makes a group's turn one stride earlier, because one of its admitted jobs was blocked again. */
+
+/* Call when an admitted job is blocked again without having run. Moves its group's turn back by one
+ * stride, so that the job does not count against the group's share. */
 void jobq__turn_refund(jobq__group_state *group);
 
-/* Makes the round's commit admit up to round->demand jobs, and updates `queue` and `groups`. It
- * serves no place after `last_loaded`, because a group that is not in `groups` might come first. */
+/* Chooses as many jobs as the worker wants (round->demand) or fewer, and adds their admission to
+ * the round's transaction. Updates `queue` and `groups` to match.
+ *
+ * A queue can have more groups than a round reads, so `groups` is complete only up to the place
+ * `last_loaded`. This stops there, because an unread group might be next. */
 void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
                         size_t group_count, jobq__place last_loaded);
 

@@ -117,7 +117,7 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
     jobq__logger_relay(scheduler->logger, log_pipes);
-    scheduler->control->silent = restarted; /* paused queues have been logged already */
+    scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
     /* Make due delayed jobs ready before the first fetch. */
     scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
     if (restarted)
@@ -182,7 +182,7 @@ static void collect_changes(dispatcher_state *dispatcher)
         stop_if_master_died(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
-    jobq__control_tick(scheduler);
+    jobq__control_end_expired_pauses(scheduler);
     jobq__scheduler_update_input(scheduler);
     jobq__demand_refresh(scheduler);
 }

@@ -197,7 +197,7 @@ static void refresh_input(struct jobq__inline *state)
     jobq__inline_handle_signals(state);
     scheduler->now_ms = jobq__clock_mono_ms();
     stop_if_over_memory_limit(state);
-    jobq__control_tick(scheduler);
+    jobq__control_end_expired_pauses(scheduler);
     jobq__scheduler_update_input(scheduler);
     update_demand(&scheduler->input, &scheduler->worker->loop);
 }

@@ -318,7 +318,7 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     delivery = inflight->delivery;
     inflight->record = record;
     inflight->fetch = fetch;
-    fetch->jobs++;
+    fetch->ref_count++;
     inflight->cancel = record->cancel;
     fill_delivery(scheduler, delivery, record);
 

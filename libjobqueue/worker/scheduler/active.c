@@ -59,13 +59,13 @@ int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
                              .watch = {.worker = scheduler->id,
                                        .queues = jobq__zalloc(max_watched * sizeof(jobq_slice)),
                                        .has_work = jobq__zalloc(max_watched * sizeof(bool))},
-                             .queue_indexes = jobq__zalloc(max_watched * sizeof(size_t)),
+                             .watch_to_queue = jobq__zalloc(max_watched * sizeof(size_t)),
                              .selected = jobq__zalloc(n * sizeof(bool)),
                              .all_hook_queues = hook_queues,
                              .rotation = (size_t)scheduler->now_ms, /* differs after a restart */
                              .rotated_ms = scheduler->now_ms};
     if (!active->indexes || !active->since_ms || !active->queues || !active->hook_queues ||
-        !active->watch.queues || !active->watch.has_work || !active->queue_indexes ||
+        !active->watch.queues || !active->watch.has_work || !active->watch_to_queue ||
         !active->selected)
         return jobq__error_nomem();
     return 0;
@@ -81,7 +81,7 @@ void jobq__active_free(jobq__scheduler *scheduler)
     jobq__free(active->hook_queues);
     jobq__free((void *)active->watch.queues);
     jobq__free(active->watch.has_work);
-    jobq__free(active->queue_indexes);
+    jobq__free(active->watch_to_queue);
     jobq__free(active->selected);
 }
 
@@ -101,7 +101,7 @@ size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name)
     const jobq__active *active = scheduler->active;
     const size_t position = jobq__watch_find(&active->watch, name);
 
-    return position < active->watch.count ? active->queue_indexes[position] : SIZE_MAX;
+    return position < active->watch.count ? active->watch_to_queue[position] : SIZE_MAX;
 }
 
 void jobq__active_add(jobq__scheduler *scheduler, size_t index)
@@ -202,9 +202,9 @@ static void build_watch(jobq__scheduler *scheduler)
 
     /* Map each position in the sorted list back to the index of its queue. */
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        active->queue_indexes[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
+        active->watch_to_queue[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
         if (!active->paused[i])
-            active->queue_indexes[jobq__watch_find(watch, scheduler->queues[i])] = i;
+            active->watch_to_queue[jobq__watch_find(watch, scheduler->queues[i])] = i;
     }
     discard_answer(active);
 }
@@ -282,7 +282,7 @@ static void select_queues_with_work(jobq__active *active)
 
     for (size_t position = find_flag(has_work, true, 0, count); position < count;
          position = find_flag(has_work, true, position + 1, count))
-        active->selected[active->queue_indexes[position]] = true;
+        active->selected[active->watch_to_queue[position]] = true;
 }
 
 /* Takes the four steps at the top of this file. `is_fetch` is false if the worker is only about to

@@ -44,12 +44,12 @@ static void update_served_queues(jobq__scheduler *scheduler)
     jobq__control *control = scheduler->control;
     const bool was_serving = !scheduler->input.control.all_paused;
 
-    control->served_count = 0;
+    control->unpaused_queue_count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        control->served_count += !control->paused[i];
+        control->unpaused_queue_count += !control->paused[i];
     jobq__active_set_pauses(scheduler, control->paused);
     scheduler->input.control.all_paused =
-        control->served_count == 0 && scheduler->worker->queue_count > 0;
+        control->unpaused_queue_count == 0 && scheduler->worker->queue_count > 0;
     /* Maintenance makes delayed jobs ready and recovers the jobs of dead workers. The worker
      * normally learns from its fetches when that is due, but it stops fetching once all queues are
      * paused. So maintenance runs now, and each run schedules the next. */
@@ -252,8 +252,8 @@ static pause_change update_worker_pause(jobq__scheduler *scheduler, bool should_
  * the store. */
 static void apply_pauses(jobq__scheduler *scheduler)
 {
-    /* A process that replaces a crashed one starts silent, so as not to report the pauses twice. */
-    const bool should_report = !scheduler->control->silent;
+    /* A process that replaces a crashed one must not report the same pauses again. */
+    const bool should_report = !scheduler->control->skip_pause_report;
     const pause_change worker_change = update_worker_pause(scheduler, should_report);
     /* A pause of the whole worker is reported once, and not again for each queue. */
     const bool should_report_queues = should_report && worker_change == PAUSE_UNCHANGED;
@@ -261,7 +261,7 @@ static void apply_pauses(jobq__scheduler *scheduler)
     const bool begun = update_queue_pauses(scheduler, PAUSE_BEGUN, should_report_queues) ||
                        worker_change == PAUSE_BEGUN;
 
-    scheduler->control->silent = false;
+    scheduler->control->skip_pause_report = false;
     scheduler->input.control.pause_end_ms = next_pause_end_ms(scheduler);
     if (!ended && !begun)
         return;
@@ -274,7 +274,7 @@ static void apply_pauses(jobq__scheduler *scheduler)
 
 /* Ends the pauses that have expired. No request announces that, so the loop calls this
  * regularly. */
-void jobq__control_tick(jobq__scheduler *scheduler)
+void jobq__control_end_expired_pauses(jobq__scheduler *scheduler)
 {
     if (scheduler->input.control.pause_end_ms &&
         scheduler->now_ms >= scheduler->input.control.pause_end_ms)

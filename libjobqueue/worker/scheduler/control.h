@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies pause, restart and cancel requests. Each request changes the store's control version, a
- * number that comes back with every lease renewal and every exchange (the call that acknowledges
- * and fetches jobs). The worker reads the requests themselves only when that version changes.
+ * Makes a worker obey an operator's requests to pause, restart or stop, and to cancel jobs.
+ *
+ * Each request increments a counter in the store, the "control version". The store returns it with
+ * every fetch and lease renewal, so noticing a request usually costs no extra call. The worker
+ * reads the requests themselves only when that version has changed.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
 #define JOBQ_WORKER_SCHEDULER_CONTROL_H
@@ -11,40 +13,69 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__control {
-    /* Control versions: the latest seen, and those at which pauses and cancellations were last
-     * read. -1 = none yet. */
+    /* The latest control version that the store has returned, and the versions at which pauses and
+     * cancellations were last read. A difference means unread requests. Each starts at -1. */
     int64_t seen_version, pauses_version, cancels_version;
-    int64_t version_seen_ms, last_change_read_ms; /* on the monotonic clock */
-    bool change_reported;                         /* a wait on the store reported a change */
-    bool silent;                      /* do not report the next change of paused queues */
-    bool single_job;                  /* in run_next(), which ignores restart and stop requests */
-    int64_t targeted_restart_version; /* of the latest request for this queue or name, or 0 */
-    jobq__worker_requests requests;   /* for this worker or its host */
-    bool is_worker_paused; /* all queues then count as paused, and no failure hook runs */
-    /* Per queue: the end of its pause on the store's clock, 0 (until resumed) or
+    /* When the store last returned the version, and when a change was last read (monotonic). */
+    int64_t version_seen_ms, last_change_read_ms;
+    bool change_reported; /* the store has woken the idle worker because of a request */
+
+    /* Set in a process that replaces a crashed one, which has logged the current pauses already. */
+    bool skip_pause_report;
+    /* The worker runs only one job (run_next()), and so ignores restart and stop requests. */
+    bool single_job;
+
+    /* The control version of the latest restart request that names this worker or one of its
+     * queues, or 0 if there is none. */
+    int64_t targeted_restart_version;
+    jobq__worker_requests requests; /* to pause or stop this worker or its host */
+
+    bool is_worker_paused; /* all queues then count as paused, and no `failed` callback runs */
+    /* Per queue: the end of its own pause on the store's clock, 0 (until resumed) or
      * JOBQ__NOT_PAUSED. */
     int64_t *queue_paused_until_ms;
-    bool *paused;        /* per queue */
-    size_t served_count; /* of the queues that are not paused */
-    jobq_batch batch;    /* memory for the store's replies */
+    bool *paused; /* per queue: its own pause or the worker's is in effect */
+    size_t unpaused_queue_count;
+
+    jobq_batch batch; /* memory for the store's replies */
 } jobq__control;
 
+/* Sets up scheduler->control. Returns 0 or JOBQ_ENOMEM. */
 int jobq__control_init(jobq__scheduler *scheduler);
 void jobq__control_free(jobq__scheduler *scheduler);
+
+/* ---- noticing and reading requests ----------------------------------------------------------- */
+
 /* Call with the control version of each reply from the store. */
 void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version);
-/* Whether there are changes that jobq__control_read should read now. */
-bool jobq__control_is_due(const jobq__scheduler *scheduler);
-/* Tells the scheduling policy (scheduler->input) when to read or poll for requests. */
+
+/* Sets two timers of the worker's main loop in scheduler->input: when to read new requests, and
+ * when to ask for the version if no other call has returned it. */
 void jobq__control_update_input(jobq__scheduler *scheduler);
-void jobq__control_tick(jobq__scheduler *scheduler); /* ends expired pauses */
-int jobq__control_read(jobq__scheduler *scheduler);  /* reads and applies requests */
-/* In a worker without children: polls for cancellation while a handler runs. Rate-limited. */
-void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
-/* Ends cancelled jobs that have not started, and notifies the handlers of running ones. */
-void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved);
-/* Formats the queues that are paused, or vetoed by a `looping` listener, as a suffix for the stop
- * message. */
+
+/* Whether it is time to call jobq__control_read for new requests. */
+bool jobq__control_is_due(const jobq__scheduler *scheduler);
+
+/* Reads the requests from the store and applies them. Returns 0 or an error code. */
+int jobq__control_read(jobq__scheduler *scheduler);
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+/* No request announces that a timed pause is over, so the main loop calls this regularly. */
+void jobq__control_end_expired_pauses(jobq__scheduler *scheduler);
+
+/* Formats a suffix such as " (paused: mail)" for the message that the worker stops for lack of
+ * jobs. It also lists queues as "vetoed" if a listener in the application forbids new jobs. */
 void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size);
+
+/* ---- cancellations --------------------------------------------------------------------------- */
+
+/* Looks for cancel requests while a handler blocks the main loop, as it does in a worker without
+ * child processes. It may be called often, because it limits its own store calls. */
+void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
+
+/* Ends cancelled jobs that have not started, and notifies the handlers of running ones. `reserved`
+ * is the store's list of this worker's jobs, which includes their cancel requests. */
+void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved);
 
 #endif

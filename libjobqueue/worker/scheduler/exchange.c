@@ -17,8 +17,8 @@
  *   weights       the order of the queues, if they share the worker in fixed proportions
  *   coordination  asks whether a queue's limits, schedules or batches need processing
  *
- * After some errors, the worker cannot know which jobs the store has reserved for it. It then sets
- * reconcile->needed, which makes it compare its jobs with the store's list (reconcile.h).
+ * The worker's main loop chooses its next action from scheduler->input. This file reads the loop's
+ * deadlines there, and records what it has learned, such as that the queues are empty.
  */
 #include "worker/scheduler/exchange.h"
 
@@ -55,6 +55,8 @@ static bool is_definite_failure(int rc)
     return rc == JOBQ_EBUSY || rc == JOBQ_ETIMEOUT || rc == JOBQ_ECONNECT || rc == JOBQ_ECONF ||
            rc == JOBQ_ENOMEM;
 }
+
+/* ---- ended and fetched jobs ------------------------------------------------------------------ */
 
 /* Fills scheduler->settlements from the ended jobs, and sets *count_out. Returns false if a
  * settlement that is due has to wait for a later exchange. */
@@ -114,27 +116,33 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     size_t n = 0;
 
     jobq__members_check_fetched(scheduler, fetch); /* finds jobs of stopped chains and batches */
-    fetch->jobs++;                                 /* a reference count: keeps the batch alive */
+    fetch->ref_count++;                            /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
+        /* A job that could not be entered is still reserved in the store. Reconciling finds it, by
+         * comparing the worker's jobs with the store's list (reconcile.h). */
         scheduler->reconcile->needed |= !inflight;
-        /* A "rescued" job was recovered from a dead worker, which may have left more. If it left
-         * 20, and a fetch of 50 jobs may include only one rescued job, 49 newer jobs overtake the
-         * other 19. Resetting the prefetch count keeps the next fetches small. */
+
+        /* A "rescued" job was recovered from a dead worker, which may have left more. A fetch takes
+         * only a few of those (want_rescued) and fills up with newer jobs, which overtake the rest.
+         * Resetting the prefetch count keeps the next fetches small, so that few do. */
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
-    if (--fetch->jobs == 0)
+    if (--fetch->ref_count == 0)
         jobq__jobs_release_batch(scheduler, fetch);
     return n;
 }
+
+/* ---- building the request -------------------------------------------------------------------- */
 
 /* A worker with very many queues ignores the idle ones (active.h). This selects the queues for the
  * next exchange. The queues of ended jobs are included, because settling a job can create work
  * there. Returns 0 or an error code. */
 static int select_queues(jobq__scheduler *scheduler, int64_t want)
 {
+    /* Even without fetching, an exchange regularly asks whether limits or schedules are due. */
     const int64_t status_at_ms = scheduler->input.deadlines.status_at_ms;
     const bool polls_status = status_at_ms != 0 && scheduler->now_ms >= status_at_ms;
 
@@ -152,6 +160,7 @@ static int select_queues(jobq__scheduler *scheduler, int64_t want)
                                /* is_fetch */ want > 0 && !uses_hook_queues(scheduler));
 }
 
+/* Adds the outcomes of ended jobs, the starts of the next jobs, and progress reports. */
 static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want)
 {
     const bool settles_all = build_settlements(scheduler, &exchange->settle_count);
@@ -191,17 +200,18 @@ static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_
 static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
                           int64_t want_rescued)
 {
-    const size_t room = scheduler->jobs->unused.count;
+    const size_t room = scheduler->jobs->unused.count; /* free entries in the job table */
 
     *exchange = (jobq_exchange){.worker = scheduler->id,
                                 .lease_ms = scheduler->settings->lease_ms,
                                 .settle = scheduler->settlements->items,
                                 .skip_locked = true};
     add_writes(scheduler, exchange, want);
-    /* served_count is the number of ordinary queues that are not paused. */
-    if (want > 0 && (uses_hook_queues(scheduler) || scheduler->control->served_count > 0))
+    if (want > 0 && (uses_hook_queues(scheduler) || scheduler->control->unpaused_queue_count > 0))
         add_fetch(scheduler, exchange, (size_t)want < room ? (size_t)want : room, want_rescued);
 }
+
+/* ---- calling the store ----------------------------------------------------------------------- */
 
 /* Keeps outdated, paused and limited jobs from starting. Returns 0 or an error code. */
 static int check_fetched_jobs(jobq__scheduler *scheduler, jobq_exchange *exchange)
@@ -222,6 +232,7 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
+    /* Keep the supervisor from taking a slow call for a hung process. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_exchange(scheduler->store, exchange);
     if (rc != 0)
@@ -229,6 +240,8 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
     jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
     return check_fetched_jobs(scheduler, exchange);
 }
+
+/* ---- after a failed call --------------------------------------------------------------------- */
 
 /* Marks the ended jobs whose settlement the store may have applied without confirming it. */
 static void mark_maybe_settled(jobq__scheduler *scheduler, size_t count)
@@ -262,15 +275,18 @@ static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
     return rc;
 }
 
-/* Whether the reply shows that delayed jobs are overdue, and this worker had not planned to make
- * them ready now (a part of "maintenance"). For example, a job came due while every child process
- * was busy, so that no fetch reported it. */
+/* ---- after a successful call ----------------------------------------------------------------- */
+
+/* Delayed jobs become ready only when a worker runs "maintenance", and a worker learns from its
+ * fetches when to do so. If it has not fetched for a while, because every child process was busy,
+ * it may have missed that time. Returns whether the reply shows this, and maintenance may run
+ * now. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    const bool expected = scheduler->input.deadlines.maintain_at_ms > 0 &&
-                          scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
+    const bool is_planned = scheduler->input.deadlines.maintain_at_ms > 0 &&
+                            scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
 
-    return !uses_hook_queues(scheduler) && !expected &&
+    return !uses_hook_queues(scheduler) && !is_planned &&
            scheduler->now_ms >= scheduler->maintenance->not_before_ms &&
            jobq__exchange_is_overdue(exchange);
 }
@@ -303,7 +319,8 @@ static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exc
     jobq__reconcile_request_if_idle(scheduler);
 }
 
-/* Completes the settled jobs, accepts the fetched ones, and decides what to do next. */
+/* Completes the settled jobs, accepts the fetched ones, and decides what to do next.
+ * `includes_postponed` says that this call also resent any settlements that had met a lock. */
 static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
                            jobq__fetch_batch *fetch, bool includes_postponed)
 {
@@ -339,6 +356,8 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
         jobq__maintenance_reschedule(scheduler, exchange);
 }
 
+/* ---- the whole exchange ---------------------------------------------------------------------- */
+
 static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
@@ -372,9 +391,10 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
                   : settle_and_fetch(scheduler, want, want_rescued);
 }
 
-/* In a worker without children: releases the job's unique key and reports its start to its rate
- * limit, where needed, with one exchange each. Returns true if the job may start, and false if a
- * write failed or the job was ended meanwhile. */
+/* Some jobs may start only after the store has released their unique key, or recorded the start for
+ * their rate limit. A worker without child processes calls this just before the handler, to make
+ * those writes with one exchange each. Returns true if the job may start, and false if a write
+ * failed or the job was ended meanwhile. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const bool reports_start =
@@ -382,6 +402,7 @@ bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *infl
     uint8_t missing;
 
     while ((missing = jobq__write_ahead_missing_key_or_rate(inflight)) != 0) {
+        /* Request the write, which add_writes puts into an exchange that fetches nothing. */
         inflight->writes_wanted = missing;
         scheduler->write_ahead->waiting_jobs = 1;
         jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);

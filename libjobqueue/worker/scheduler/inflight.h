@@ -4,10 +4,11 @@
  *
  *   fetch --> PREFETCHED --assign--> ASSIGNED --result or crash--> ENDED --settled--> FREE
  *
- * A prefetched job is reserved but has not been sent to a child process. An assigned job that has
- * not started can be taken back, and is then PREFETCHED again. A job that is requeued, expired or
- * without a handler goes from PREFETCHED directly to ENDED. The store write that records a job's
- * outcome is its settlement.
+ * The worker's dispatcher process fetches jobs and assigns them to child processes, which run the
+ * handlers. It then "settles" each job: it writes the outcome to the store.
+ *
+ * An assigned job that has not started can be taken back, and is then PREFETCHED again. A job that
+ * is requeued, expired or without a handler goes from PREFETCHED directly to ENDED.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_INFLIGHT_H
 #define JOBQ_WORKER_SCHEDULER_INFLIGHT_H
@@ -19,7 +20,7 @@
 typedef struct jobq__fetch_batch {
     struct jobq__fetch_batch *next;
     jobq_batch batch;
-    size_t jobs; /* the reference count */
+    size_t ref_count;
 } jobq__fetch_batch;
 
 enum {
@@ -31,55 +32,81 @@ enum {
 
 typedef struct jobq__inflight {
     struct jobq__inflight *next, *prev;
-    jobq__delivery *delivery; /* the part that is in shared memory and survives a crash */
-    /* NULL if the job was inherited from a crashed dispatcher (the process that fetches jobs). */
+
+    /* ---- the job ---- */
+
+    jobq__delivery *delivery; /* its id, name and counters; in shared memory, to survive a crash */
+    /* The job as fetched, with its payload. NULL if it was inherited from a crashed dispatcher. */
     const jobq_record *record;
     jobq__fetch_batch *fetch; /* owns `record` and `dead_job` */
     /* If this job runs a `failed` callback: the encoded job that died. Empty if it was not
      * loaded. */
     jobq_slice dead_job;
 
-    /* The outcome of the attempt: */
+    /* ---- the outcome of the attempt ---- */
+
     jobq_outcome outcome;
     int64_t delay_ms; /* the retry delay that the handler asked for, or -1 */
     int64_t ran_us;   /* -1 if the handler did not run */
     int64_t ended_mono_ms;
     jobq_usage usage;
-    jobq_slice job_error; /* encoded; points into shared memory or own_job_error */
+
+    /* The encoded error and result. Each points either into the child's shared memory or to the
+     * heap copy in its own_* field. For a retry, see also jobq__inflight_revision. */
+    jobq_slice job_error;
     char *own_job_error;
-    jobq_slice result_data; /* the encoded result or revision, in shared memory or own_result */
+    jobq_slice result_data;
     char *own_result;
     bool result_in_overflow; /* result_data occupies the child's buffer for large results */
-    jobq__job_log log;       /* owns its text */
-    bool progress_has_log;   /* `progress` includes a copy of the log */
 
-    /* The latest progress report. The buffer is reused between jobs. */
-    jobq__buf progress;
-    bool progress_dirty;   /* the job is running, and its progress has yet to be stored */
-    bool progress_unsaved; /* the job has ended, and its progress has yet to be stored */
+    /* ---- the handler's log and progress reports ---- */
 
-    jobq__disposition disposition; /* what the retry policy decided */
-    int status;                    /* result code of the settlement */
+    jobq__job_log log;     /* owns its text */
+    bool progress_has_log; /* `progress` includes a copy of the log */
+    jobq__buf progress;    /* the latest report; the buffer is reused between jobs */
+    bool progress_dirty;   /* the job is running, and the report awaits the next periodic write */
+    bool final_progress_dirty; /* the job has ended before its last report was stored */
+
+    /* ---- settling ---- */
+
+    jobq__disposition disposition; /* what becomes of the job, such as done, retried or dead */
+    int status;                    /* the store's reply to the settlement: 0 or an error code */
     uint8_t phase;                 /* JOBQ__INFLIGHT_* */
     bool decided;                  /* `disposition` is final */
-    bool postponed;                /* its settlement met a lock and will be sent again */
-    bool maybe_settled;            /* sent in a store call that may have been executed */
-    bool had_concurrent_jobs;      /* other jobs were running in the crashed child */
-    bool awaits_exit;              /* finished, but settled only after its child exits */
-    uint8_t cancel;                /* JOBQ_CANCEL_* */
-    bool omit_details;             /* the store rejected the error or result; settle without them */
-    bool lost;                     /* its lease is lost */
-    bool is_long_running;    /* it has run long enough to cause a heartbeat that describes it */
-    bool is_in_running_list; /* reported to the store as running (see write_ahead.h) */
+    bool postponed;                /* the job was locked in the store, so settle it again later */
+    bool maybe_settled;            /* a store call failed, but may have settled the job */
+
+    /* Its child crashed while it ran other jobs too, so this job may not be the cause. */
+    bool had_concurrent_jobs;
+    /* The job has finished and its child is exiting. It is settled only after that exit, so that a
+     * retry cannot meet this attempt's locks or transactions. */
+    bool awaits_exit;
+    uint8_t cancel;    /* the request to cancel it, if any: JOBQ_CANCEL_* */
+    bool omit_details; /* the store rejected the error or result; settle without them */
+    bool lost;         /* the worker has lost its lease, so another worker may have the job */
+
+    /* ---- bookkeeping about the run ---- */
+
+    bool is_long_running;    /* it has run long enough to be described in a heartbeat */
+    bool is_in_running_list; /* reported as started, so it counts as crashed if the worker dies */
     bool start_logged;
-    bool ran;                /* its handler ran: counts towards the worker's job limit */
-    bool counted_in_child;   /* included in the child's `unsettled` */
-    bool has_done_statement; /* the application may complete the job in its own transaction */
-    bool has_room_in_child;  /* a child keeps room for the job until its start is stored */
-    /* Writes that must precede the job's start (JOBQ__WRITE_AHEAD_KEY and _RATE): those that the
-     * next store call should make, and those that the store has confirmed. */
+    bool ran; /* its handler ran: counts towards the worker's job limit */
+    /* Included in its child's count of unsettled jobs, which keeps the shared memory with the error
+     * and the result from being reused. */
+    bool counted_in_child;
+    /* The handler has asked for SQL that completes the job in the application's own transaction, so
+     * the job may be gone from the store already. */
+    bool has_done_statement;
+
+    /* ---- store writes that must precede the start (write_ahead.h) ---- */
+
+    bool has_room_in_child; /* a child keeps room for the job while it waits for such writes */
+    /* Sets of JOBQ__WRITE_AHEAD_KEY (release the unique key) and _RATE (report the start to a rate
+     * limit): the writes for the next store call, and those that the store has confirmed. */
     uint8_t writes_wanted, writes_done;
 } jobq__inflight;
+
+/* ---- lists of jobs --------------------------------------------------------------------------- */
 
 typedef struct {
     jobq__inflight *first, *last;
@@ -93,17 +120,23 @@ void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight
                                        jobq__inflight *inflight);
 void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight);
 
+/* ---- a job's outcome ------------------------------------------------------------------------- */
+
 /* These functions copy their argument. They store nothing if memory runs out. */
 void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error);
 void jobq__inflight_set_error_message(jobq__inflight *inflight, const char *message);
 void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded);
 void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log);
+
 /* Decodes the job's error into the arena. The result is empty if there is no error. */
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena);
+
 /* Whether the job ended because this worker has no handler for it. */
 bool jobq__inflight_lacks_handler(const jobq__inflight *inflight);
-/* Returns the encoded revision of an ended job, which may be empty. That is a change that the
- * handler requests for the retry, such as a new payload (core/job/revision.h). */
+
+/* A handler can request a change to the job for its retry, such as a new payload. This "revision"
+ * (core/job/revision.h) takes the place of the result in result_data. Returns it in encoded form,
+ * or an empty slice if there is none. */
 jobq_slice jobq__inflight_revision(const jobq__inflight *inflight);
 
 #endif

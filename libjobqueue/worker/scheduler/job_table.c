@@ -90,7 +90,7 @@ static jobq__inflight **lookup_entry(jobq__child_state *child, const jobq__infli
 /* Drops one job's reference to its fetch batch, and releases the batch with the last one. */
 static void unref_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
-    if (--fetch->jobs == 0)
+    if (--fetch->ref_count == 0)
         jobq__jobs_release_batch(scheduler, fetch);
 }
 
@@ -197,10 +197,10 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
 
     /* The progress of running jobs is written periodically (progress_dirty). If the last report has
-     * missed that write, it is stored together with the outcome instead (progress_unsaved). */
+     * missed that write, it is stored together with the outcome instead (final_progress_dirty). */
     if (inflight->progress_dirty) {
         inflight->progress_dirty = false;
-        inflight->progress_unsaved = true;
+        inflight->final_progress_dirty = true;
         scheduler->jobs->progress_dirty_count--;
     }
     if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
@@ -432,7 +432,7 @@ jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler)
 void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     jobq__batch_reset(&fetch->batch);
-    fetch->jobs = 0;
+    fetch->ref_count = 0;
     fetch->next = scheduler->jobs->free_batches;
     scheduler->jobs->free_batches = fetch;
 }
@@ -475,7 +475,7 @@ void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflig
     }
 
     unref_batch(scheduler, inflight->fetch);
-    private_batch->jobs = 1;
+    private_batch->ref_count = 1;
     inflight->fetch = private_batch;
     inflight->record = copy;
 }

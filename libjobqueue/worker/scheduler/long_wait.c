@@ -254,7 +254,7 @@ static void silence_paused_queues(jobq__scheduler *scheduler)
     const jobq__policy_input *input = &scheduler->input;
     const bool is_worker_paused = input->control.paused || input->fetch.vetoed;
     const bool serves_all_queues =
-        scheduler->control->served_count == scheduler->worker->queue_count;
+        scheduler->control->unpaused_queue_count == scheduler->worker->queue_count;
 
     if (serves_all_queues && !is_worker_paused)
         return;

@@ -42,7 +42,7 @@ static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
 static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->input.hooks.is_fetching || exchange->want == 0 ||
-           exchange->queue_count < scheduler->control->served_count;
+           exchange->queue_count < scheduler->control->unpaused_queue_count;
 }
 
 /* Called after an exchange, the store call that acknowledges and fetches jobs. Its reply says when

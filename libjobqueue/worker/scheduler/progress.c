@@ -10,7 +10,7 @@
  *    "settlement". This one is "interim", because the job stays reserved.
  * 4. jobq__progress_complete handles the reply, and clears progress_dirty.
  *
- * If the job ends before step 3, it gets the flag progress_unsaved instead. Its progress is
+ * If the job ends before step 3, it gets the flag final_progress_dirty instead. Its progress is
  * then stored with its outcome (settlement.c), or by jobq__progress_store_before_retries.
  *
  * Steps 3 and 4 also handle the two other interim settlements, which precede a job's start
@@ -163,9 +163,11 @@ static void keep_log_only_if_suspended(jobq__scheduler *scheduler, jobq__infligh
 {
     omit_running_logs_after_conflict(scheduler, inflight);
     if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
-        inflight->progress_unsaved = embed_log_in_progress(scheduler, inflight, inflight->log.text);
+        inflight->final_progress_dirty =
+            embed_log_in_progress(scheduler, inflight, inflight->log.text);
     else if (inflight->progress_has_log)
-        inflight->progress_unsaved = embed_log_in_progress(scheduler, inflight, (jobq_slice){0});
+        inflight->final_progress_dirty =
+            embed_log_in_progress(scheduler, inflight, (jobq_slice){0});
 }
 
 /* Copies the new logs and progress reports of the child's jobs. A report that the child is still
@@ -312,7 +314,7 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
 
 static bool has_unsaved_progress(const jobq__inflight *inflight)
 {
-    return inflight->progress_unsaved && inflight->progress.n > 0;
+    return inflight->final_progress_dirty && inflight->progress.n > 0;
 }
 
 /* Called before the exchange that stores the outcomes of ended jobs. It first brings the log inside
@@ -350,7 +352,8 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
 
     /* Only the progress of a job whose row was locked remains to be stored. */
     for (size_t i = 0; i < exchange.settle_count; i++)
-        scheduler->settlements->jobs[i]->progress_unsaved = exchange.settle[i].result == JOBQ_EBUSY;
+        scheduler->settlements->jobs[i]->final_progress_dirty =
+            exchange.settle[i].result == JOBQ_EBUSY;
 }
 
 /* In a worker without children: stores the running job's progress if a write is due. Returns

@@ -177,7 +177,7 @@ static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
         .error = inflight->job_error,
         .result = inflight->result_data,
         .progress = jobq__slice(inflight->progress.p,
-                                inflight->progress_unsaved ? inflight->progress.n : 0),
+                                inflight->final_progress_dirty ? inflight->progress.n : 0),
         .revision = jobq__inflight_revision(inflight),
         .usage = inflight->usage,
         .log = inflight->log,
@@ -237,7 +237,7 @@ static bool resend_without_details(jobq__scheduler *scheduler, jobq__inflight *i
     if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
         return false;
     inflight->omit_details = true;
-    inflight->progress_unsaved = false;
+    inflight->final_progress_dirty = false;
     if (inflight->result_data.n > 0)
         jobq__inflight_set_result(
             inflight, jobq__result_error_encode(&scheduler->buf, JOBQ__RESULT_REJECTED_TEXT));

@@ -170,7 +170,7 @@ static void raise_usage_of_empty_queues(jobq__scheduler *scheduler, size_t exami
     jobq__weights *state = scheduler->weights;
     int64_t lowest = INT64_MAX;
 
-    for (size_t position = 0; position < scheduler->control->served_count; position++)
+    for (size_t position = 0; position < scheduler->control->unpaused_queue_count; position++)
         if (!state->empty[state->order[position]] && state->usage[state->order[position]] < lowest)
             lowest = state->usage[state->order[position]];
     for (size_t position = 0; position < examined; position++) {
