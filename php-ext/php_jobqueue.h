@@ -800,10 +800,10 @@ struct php_jobq_attempt {
     bool payload_mismatch;       /* the payload does not fit the job class's constructor */
 
     /* How the attempt has ended. */
-    bool settled;        /* the outcome is final, and interrupts are ignored */
-    int interrupt;       /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
-    bool exited;         /* user code called exit() */
-    bool is_outcome_set; /* release(), fail() or delete() set the outcome */
+    bool settled;              /* the outcome is final, and interrupts are ignored */
+    int interrupt;             /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
+    bool exited;               /* user code called exit() */
+    bool has_explicit_outcome; /* release(), fail() or delete() set the outcome */
     jobq_outcome outcome;
     int64_t delay_ms; /* before the job runs again, or PHP_JOBQ_NO_DELAY */
     zval exception;   /* thrown by the handler; passed to listeners */

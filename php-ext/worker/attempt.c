@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs one attempt of a job:
+ * Runs one attempt of a job. Start reading at php_jobq_attempt_run(), whose stages are:
  *
  *     decode -> find handler -> job.processing -> build handler -> middleware, handler
  *            -> outcome event -> cleanups -> destructors -> settle
@@ -20,8 +20,8 @@
  * A transaction that was left open, or a cleanup that throws, can still fail the job afterwards.
  *
  * attempt->job is the C library's job, and attempt->object is the PHP Job object that the handler
- * receives. release(), fail() and delete() only note their outcome in the object.
- * apply_explicit_outcome() copies it to the attempt, and sets attempt->is_outcome_set.
+ * receives. release(), fail() and delete() only note their "explicit" outcome in that object, from
+ * which apply_explicit_outcome() copies it.
  */
 #include "php_jobqueue.h"
 
@@ -120,7 +120,7 @@ static bool apply_explicit_outcome(php_jobq_attempt *attempt)
         return false;
     }
     set_outcome(attempt, object->outcome, object->delay_ms);
-    attempt->is_outcome_set = true;
+    attempt->has_explicit_outcome = true;
     return true;
 }
 
@@ -185,7 +185,7 @@ void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt)
 {
     if (jobq_job_is_suspended(attempt->job)) {
         set_outcome(attempt, JOBQ_OUTCOME_SUSPENDED, PHP_JOBQ_NO_DELAY);
-    } else if (attempt->interrupt != JOBQ_INTERRUPT_NONE && !attempt->is_outcome_set) {
+    } else if (attempt->interrupt != JOBQ_INTERRUPT_NONE && !attempt->has_explicit_outcome) {
         attempt->outcome = jobq_job_resolve_outcome(attempt->job, attempt->outcome);
     }
 }
@@ -198,7 +198,8 @@ bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argumen
 }
 
 /* Fails a job whose handler has succeeded but has not committed its transaction. There is no retry,
- * which would repeat whatever the handler did commit. Releases `connection`. */
+ * which would repeat whatever the handler did commit. `connection` names the database connection
+ * for the error message, and is freed here. */
 static void fail_as_uncommitted(php_jobq_attempt *attempt, zend_string *connection)
 {
     zval exception;
@@ -207,7 +208,7 @@ static void fail_as_uncommitted(php_jobq_attempt *attempt, zend_string *connecti
     zend_string_release(connection);
     php_jobq_set_job_exception(attempt->job, Z_OBJ(exception));
     set_outcome(attempt, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
-    attempt->is_outcome_set = false; /* this failure overrides even delete() */
+    attempt->has_explicit_outcome = false; /* this failure overrides even delete() */
     if (Z_ISUNDEF(attempt->exception)) {
         ZVAL_COPY(&attempt->exception, &exception);
     }
@@ -274,13 +275,14 @@ bool php_jobq_attempt_prepare(php_jobq_attempt *attempt)
     return true;
 }
 
-static php_jobq_call_status fire(php_jobq_attempt *attempt, const char *name, zval *data)
+static php_jobq_call_status fire_event(php_jobq_attempt *attempt, const char *name, zval *data)
 {
     size_t n;
     const char *queue = jobq_job_queue(attempt->job, &n);
     return php_jobq_fire(attempt->worker, name, &attempt->object, queue, n, data);
 }
 
+/* Builds the handler and runs it through the middleware. This is the body of a protected call. */
 static void call_handler(void *argument)
 {
     php_jobq_attempt *attempt = argument;
@@ -301,11 +303,13 @@ static void call_handler(void *argument)
     }
 }
 
-static void run_handler(php_jobq_attempt *attempt)
+/* Creates the Job object and fires job.processing. Then calls the handler, unless a listener has
+ * ended the attempt or a timeout or stop request has already arrived. */
+static void announce_and_call_handler(php_jobq_attempt *attempt)
 {
     php_jobq_job_make(&attempt->object, attempt->job, PHP_JOBQ_HANDLER, &attempt->payload);
     Z_TRY_ADDREF(attempt->payload); /* one for the object, one for the call */
-    if (!php_jobq_attempt_apply_status(attempt, fire(attempt, "job.processing", NULL))) {
+    if (!php_jobq_attempt_apply_status(attempt, fire_event(attempt, "job.processing", NULL))) {
         return;
     }
     if (attempt->interrupt == JOBQ_INTERRUPT_NONE &&
@@ -331,7 +335,7 @@ static const char *outcome_event_name(const php_jobq_attempt *attempt)
     if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
         return "job.suspended";
     }
-    if (Z_TYPE(attempt->exception) == IS_OBJECT && !attempt->is_outcome_set) {
+    if (Z_TYPE(attempt->exception) == IS_OBJECT && !attempt->has_explicit_outcome) {
         return "job.exception";
     }
     if (attempt->outcome == JOBQ_OUTCOME_RELEASED) {
@@ -357,7 +361,7 @@ static void fire_outcome_event(php_jobq_attempt *attempt)
     if (attempt->outcome == JOBQ_OUTCOME_RELEASED) {
         add_assoc_double(&data, "delay", (double)MAX(attempt->delay_ms, 0) / 1000.0);
     }
-    if (fire(attempt, name, &data) == PHP_JOBQ_EXITED) {
+    if (fire_event(attempt, name, &data) == PHP_JOBQ_EXITED) {
         retire_after_exit(attempt, "a listener called exit()");
     }
 }
@@ -420,9 +424,9 @@ static void run_cleanups(php_jobq_attempt *attempt)
     }
 }
 
-/* Ends the job's output buffers and releases its values. That runs output callbacks and
+/* Ends the job's output buffers and frees its values. That runs output callbacks and
  * destructors, so it needs a protected call. */
-static void release_values(void *argument)
+static void free_values(void *argument)
 {
     php_jobq_attempt *attempt = argument;
     while (php_output_get_level() > attempt->output_level && php_output_end() == SUCCESS) {
@@ -434,9 +438,9 @@ static void release_values(void *argument)
     php_jobq_unset(&attempt->exception);
 }
 
-static void release_values_protected(php_jobq_attempt *attempt)
+static void free_values_protected(php_jobq_attempt *attempt)
 {
-    if (php_jobq_worker_call(attempt->worker, release_values, attempt) == PHP_JOBQ_EXITED) {
+    if (php_jobq_worker_call(attempt->worker, free_values, attempt) == PHP_JOBQ_EXITED) {
         retire_after_exit(attempt, "a destructor called exit()");
     }
     php_jobq_catch_and_log("a destructor");
@@ -481,9 +485,11 @@ void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, 
     JQG(attempt) = attempt;
 }
 
+/* Frees the attempt's values, restores the state of the process and settles the job. Returns
+ * PHP_JOBQ_EXITED if user code has called exit() at any stage. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 {
-    release_values_protected(attempt);
+    free_values_protected(attempt);
     roll_back_open_transactions(attempt);
     /* The rollback creates a new exception if a destructor has left a transaction open. */
     zval_ptr_dtor(&attempt->exception);
@@ -500,12 +506,14 @@ php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
     return attempt->exited ? PHP_JOBQ_EXITED : PHP_JOBQ_RETURNED;
 }
 
+/* Runs all stages for an ordinary job. failure_hook.c has the counterpart for `failed`
+ * callbacks. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
 {
     php_jobq_attempt attempt;
     php_jobq_attempt_begin(&attempt, worker, job);
     if (decode(&attempt) && php_jobq_attempt_prepare(&attempt)) {
-        run_handler(&attempt);
+        announce_and_call_handler(&attempt);
         php_jobq_attempt_override_outcome(&attempt);
         roll_back_open_transactions(&attempt);
         forbid_explicit_outcome(&attempt);

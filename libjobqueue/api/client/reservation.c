@@ -124,7 +124,7 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
     const jobq_job *job = &res->job;
     const jobq__attempt_end end = {.outcome = outcome,
                                    .delay_ms = delay_ms,
-                                   .cancelled = res->cancel != JOBQ_CANCEL_NONE,
+                                   .cancelled = res->cancel_request != JOBQ_CANCEL_NONE,
                                    .in_step = job->running_step != NULL,
                                    .is_revised = jobq__job_revision(job, outcome).p != NULL,
                                    .cause = job->cause};
@@ -219,7 +219,7 @@ static int handle_settle_reply(jobq__reservation *res, int call_rc, int settleme
     struct jobq_error error;
 
     if (call_rc == 0 && settlement_rc == JOBQ_ELEASE && res->reply_lost) {
-        res->lost = true;
+        res->lease_lost = true;
         return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
                                        "the result of job \"%s\" may or may not have been stored: "
                                        "its lease has ended",
@@ -256,7 +256,7 @@ static int store_settlement(jobq__reservation *res, jobq_settlement *settlement,
         rc = handle_settle_reply(res, rc, settlement->result);
     jobq__count_if_failed(res->queue, rc);
     if (rc == JOBQ_ELEASE)
-        res->lost = true;
+        res->lease_lost = true;
     return rc;
 }
 
@@ -340,7 +340,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
 
 static bool is_reservation_lost(const jobq_job *job)
 {
-    return reservation_of(job)->lost || jobq__heartbeat_lost_lease(reservation_of(job)->heartbeat);
+    return reservation_of(job)->lease_lost ||
+           jobq__heartbeat_lost_lease(reservation_of(job)->heartbeat);
 }
 
 /* Renews the lease. Returns 0, JOBQ_ELEASE if it was lost, or a store error.
@@ -361,7 +362,7 @@ static int extend_reservation(jobq_job *job)
         res->until_mono_ms = now + res->lease_ms;
     if (rc != JOBQ_ELEASE)
         return rc;
-    res->lost = true;
+    res->lease_lost = true;
     return jobq__reservation_error(job, JOBQ_ELEASE);
 }
 
@@ -390,7 +391,7 @@ static void poll_cancellation(jobq__reservation *res)
     jobq_batch *batch = &res->queue->batch;
     const jobq_record *record;
 
-    if (res->lost || res->cancel || !res->worker_id[0] ||
+    if (res->lease_lost || res->cancel_request || !res->worker_id[0] ||
         now - res->polled_mono_ms < CANCEL_POLL_MS)
         return;
     res->polled_mono_ms = now;
@@ -403,14 +404,14 @@ static void poll_cancellation(jobq__reservation *res)
     for (record = batch->first; record; record = record->next)
         if (jobq__token_equal(record->token, res->job.token))
             break;
-    res->lost = !record;
-    res->cancel = record ? record->cancel : JOBQ_CANCEL_NONE;
+    res->lease_lost = !record;
+    res->cancel_request = record ? record->cancel : JOBQ_CANCEL_NONE;
 }
 
 static bool is_reservation_cancelled(const jobq_job *job)
 {
     poll_cancellation(reservation_of(job));
-    return reservation_of(job)->lost || reservation_of(job)->cancel;
+    return reservation_of(job)->lease_lost || reservation_of(job)->cancel_request;
 }
 
 static void free_reservation(jobq_job *job)
@@ -435,7 +436,7 @@ static int store_progress(jobq_job *job)
     jobq_settlement settlement;
     int rc;
 
-    if (res->lost)
+    if (res->lease_lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
     jobq__job_encode_result(job, /* with_result */ false, &res->result);
     if (!res->result.n)
@@ -443,7 +444,7 @@ static int store_progress(jobq_job *job)
     jobq__job_settlement(job, &disposition, &settlement);
     settlement.stored_result = jobq__slice(res->result.p, res->result.n);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);
-    res->lost = rc == 0 && settlement.result == JOBQ_ELEASE;
+    res->lease_lost = rc == 0 && settlement.result == JOBQ_ELEASE;
     rc = rc < 0 ? rc : jobq__reservation_error(job, settlement.result);
     return jobq__count_if_failed(res->queue, rc);
 }
@@ -453,7 +454,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq__reservation *res = reservation_of(job);
 
-    if (res->lost)
+    if (res->lease_lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
     access->store = res->queue->store;
     access->lease_ms = res->lease_ms;
@@ -468,7 +469,7 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
     jobq__reservation *res = reservation_of(job);
 
     jobq__count_if_failed(res->queue, access->result);
-    res->lost = res->lost || access->result == JOBQ_ELEASE;
+    res->lease_lost = res->lease_lost || access->result == JOBQ_ELEASE;
     res->done_elsewhere = res->done_elsewhere || (for_done && access->result == 0);
 }
 

@@ -4,11 +4,7 @@
  * reserve.c creates it, and reservation.c implements the operations on it.
  *
  * In the store, a lease belongs to a worker, so each reservation registers a worker record of its
- * own. The `worker` parameters are the id of that record.
- *
- * An attempt ends in three stages. The caller reports an "outcome", such as failed. The retry
- * policy turns it into a "disposition", such as a retry in 10 s. A "settlement" writes that to the
- * store.
+ * own. Renewing that record extends the job's lease.
  */
 #ifndef JOBQ_API_CLIENT_RESERVATION_H
 #define JOBQ_API_CLIENT_RESERVATION_H
@@ -21,43 +17,65 @@
 typedef struct {
     jobq_job job;
     jobq_queue *queue;
+
+    /* The lease: */
     char worker_id[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
-    int64_t lease_ms, until_mono_ms;      /* the lease's length, and its end (monotonic clock) */
-    jobq__heartbeat *heartbeat;           /* after jobq_job_keep_alive, otherwise NULL */
-    jobq_slice group;                     /* the job's `group` option, or a NULL slice */
-    int64_t waited_ms;      /* how long the job had been ready when it was delivered */
-    bool lost;              /* the lease was lost */
-    uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
-    uint8_t admission;      /* JOBQ_ADMISSION_*; 0 unless it has passed the queue's limits */
+    int64_t lease_ms, until_mono_ms;      /* its length, and its end (monotonic clock) */
+    jobq__heartbeat *heartbeat;           /* renews it after jobq_job_keep_alive, or NULL */
+
+    /* For the metrics: */
+    jobq_slice group;  /* the job's `group` option, such as a customer, or a NULL slice */
+    int64_t waited_ms; /* how long the job had been ready when it was delivered */
+
+    /* What the store has said about the job: */
+    bool lease_lost;
+    uint8_t cancel_request; /* JOBQ_CANCEL_* */
+    uint8_t admission;      /* how it counts against limits (JOBQ_ADMISSION_*), or 0 */
     bool is_coordinated;    /* its end may free a limit, or advance a chain or batch */
-    int64_t polled_mono_ms; /* last check for a cancel request */
-    bool reply_lost;        /* a settlement was sent, but its reply was lost */
-    bool done_elsewhere;    /* the caller may have completed the job in its own transaction */
-    jobq__buf error, result, scratch; /* for building settlements */
-    int64_t fork_generation;          /* of the process that reserved the job */
+    int64_t polled_mono_ms; /* when the store was last asked for a cancel request */
+
+    /* The store answers "lease lost" to an outcome for a job that has already ended. In these two
+     * cases, the caller itself may have ended it: */
+    bool reply_lost;     /* an outcome was sent before, but no reply arrived */
+    bool done_elsewhere; /* the caller may have completed the job in its own transaction */
+
+    jobq__buf error, result, scratch; /* for encoding what is stored with the outcome */
+    int64_t fork_generation;          /* tells the reserving process from its forks (util/fork.h) */
 } jobq__reservation;
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
 jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms);
-/* Creates or renews a worker record. `running_job` (may be NULL) is marked as running. */
+/* Creates or renews the worker record with the id `worker`. `running_job` (may be NULL) is marked
+ * as running, so that an expired lease counts as a crash of that job. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job);
+
+/* ---- ending an attempt ----------------------------------------------------------------------- */
+
+/* The caller reports an "outcome", such as failed. The retry policy turns it into a "disposition",
+ * such as a retry in 10 s. A "settlement" writes that to the store. The functions below do this in
+ * the order in which they are listed.
+ *
+ * `worker` is the id of the record that holds the job. It is a parameter because reserve.c also
+ * ends jobs that it never delivers, such as expired ones, and their `worker_id` is still empty. */
+
 /* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
 void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
                               int64_t delay_ms, jobq__disposition *out);
-/* Changes the outcome and disposition if the job would end with undos (functions that compensate
- * its completed work, as in a saga) that have not run. It may then be retried in order to run them;
- * see jobq__undos_review. Returns 0 or a store error. */
+/* A job can have "undos", functions that compensate its completed work as in a saga. If it would
+ * end with undos that have not run, this may change the outcome and disposition, for example to a
+ * retry that runs them. Returns 0 or a store error. */
 int jobq__reservation_review_undos(jobq__reservation *reservation, const char *worker,
                                    jobq_outcome *outcome, jobq__disposition *disposition);
 /* Builds the job's settlement. The reservation owns the memory that it points to. */
 void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
                                   jobq_outcome outcome, const jobq__disposition *disposition,
                                   jobq_settlement *out);
-/* Sends one settlement on behalf of `worker`. Returns the result of the store call. */
+/* Sends the settlement. Returns 0 or a store error. Even after 0, settlement->result may say that
+ * the store has refused it, for example with JOBQ_ELEASE. */
 int jobq__reservation_send(jobq__reservation *reservation, const char *worker,
                            jobq_settlement *settlement);
-/* Sets the error message for a settlement's result code. Returns 0 or the negative code. */
+/* If such a `result` is negative, sets an error message and returns it. Otherwise returns 0. */
 int jobq__reservation_error(const jobq_job *job, int result);
 
 #endif

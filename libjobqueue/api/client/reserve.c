@@ -249,7 +249,7 @@ static int fill_reservation(jobq__reservation *res, jobq_record *record, int64_t
     res->admission = record->admission;
     /* The coordinator must learn of the job's end if it counts against a limit or is in a flow. */
     res->is_coordinated = record->group.p || record->journaled;
-    res->cancel = record->cancel;
+    res->cancel_request = record->cancel;
     res->waited_ms = jobq__metrics_wait_ms(record, now_ms);
 
     rc = jobq__job_fill(&res->job, record, NULL, NULL, now_ms);
@@ -370,8 +370,8 @@ static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *reje
     if (!decode_error &&
         jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
         decode_error = JOBQ_EPAYLOAD;
-    if (jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job), res->cancel,
-                          decode_error, rejection))
+    if (jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job),
+                          res->cancel_request, decode_error, rejection))
         return true;
     if (rejection->error)
         jobq_job_set_error(job, NULL, 0, rejection->error, strlen(rejection->error), NULL, 0, NULL,

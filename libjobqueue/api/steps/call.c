@@ -18,6 +18,7 @@
  * parent reopens the same flow with the next `generation` number. That number is part of the keys
  * of the marker and the report, so an old report is not mistaken for the new one.
  *
+ * The sections cover the stored record, operations on the flow, the runs above, and undoing a call.
  * The main entry point is jobq__call_continue, at the end. Functions return 0 or an error code
  * unless they say otherwise.
  */
@@ -41,10 +42,14 @@ enum {
 };
 
 typedef struct {
-    jobq_job *job;
-    jobq__begun_step *step;
+    jobq_job *job;          /* the parent */
+    jobq__begun_step *step; /* the call's name and record */
+    /* The children and their outcomes. An outcome has the type jobq_step, and its state is DONE,
+     * FAILED, or RUNNING for any child that is not known to have ended. */
     jobq__children children;
-    int64_t keys_hash;  /* of the handler's labels for the children, which must not change */
+    /* A hash of the children's labels, such as the keys of the PHP array $children. Results are
+     * stored by position, so every run must pass the same labels. */
+    int64_t labels_hash;
     int64_t timeout_ms; /* -1 = none */
 } call_context;
 
@@ -61,11 +66,14 @@ static const jobq_step *find_child(const call_context *call, jobq_step_state sta
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-/* A call uses two fields of its step's record:
+/* A call uses these fields of its step's record:
  *
+ * - `state` is RUNNING while the call has yet to be started or restarted, SUSPENDED while it waits
+ *   for the children, and then DONE or FAILED.
+ * - `flow_id` names the batch of children, and `due_at_ms` is when the call times out.
  * - `value` is the MessagePack list of the children's results.
- * - `children` has their number, keys_hash and the generation, and then for each child its outcome
- *   and the size of its result in that list. */
+ * - `children` has their number, labels_hash and the generation, and then for each child its
+ *   outcome and the size of its result in that list. */
 
 /* Decodes each child's outcome, and points it to its part of `results`. Damage sets in->failed. */
 static void decode_outcomes(jobq__decoder *in, jobq_step_value results, jobq__children *children)
@@ -93,7 +101,7 @@ static int load_children(call_context *call)
     const jobq__step_record *record = &call->step->record;
     jobq__decoder in = jobq__decoder_of(record->children);
     const int64_t count = jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
-    const int64_t keys_hash = jobq__decode_int(&in);
+    const int64_t labels_hash = jobq__decode_int(&in);
 
     call->children.generation = jobq__decode_int_in(&in, 0, INT32_MAX);
     call->children.flow = jobq__slice_text(record->flow_id);
@@ -104,7 +112,7 @@ static int load_children(call_context *call)
             "step \"%s\" of job \"%s\" called %lld child jobs in an earlier run, but has %zu now; "
             "compute the list in a step, or give the call another name",
             call->step->name, call->job->id, (long long)count, call->children.count);
-    if (!in.failed && keys_hash != call->keys_hash)
+    if (!in.failed && labels_hash != call->labels_hash)
         return jobq__error_set(
             JOBQ_EINVAL,
             "step \"%s\" of job \"%s\" called child jobs with other keys in an earlier run; "
@@ -143,7 +151,7 @@ static int encode_children(const call_context *call, jobq__step_record *record)
     int rc = 0;
 
     jobq__encode_int(&outcomes, (int64_t)call->children.count);
-    jobq__encode_int(&outcomes, call->keys_hash);
+    jobq__encode_int(&outcomes, call->labels_hash);
     jobq__encode_int(&outcomes, call->children.generation);
     jobq__buf_add(&list, header, sizeof(header));
     for (size_t i = 0; i < call->children.count && rc == 0; i++) {
@@ -177,7 +185,7 @@ static int save_record(call_context *call, jobq__step_record record, jobq__step_
     return rc < 0 ? rc : load_children(call);
 }
 
-/* Returns the key of the call's marker or report. */
+/* Builds the key of the call's marker (JOBQ__KEY_MARKER) or report (JOBQ__KEY_REPORT) in *out. */
 static jobq_slice call_key(const call_context *call, char key_kind, jobq__step_key *out)
 {
     return jobq__call_key_make(out, key_kind, call->children.flow, call->children.generation);
@@ -190,8 +198,9 @@ static jobq_kv deletion_of(jobq_slice key)
 }
 
 /* Stores the call as done, or as failed with the error of its first failed child. The same write
- * deletes the marker or the report, as `key_to_delete` says. */
-static int finish_call(call_context *call, char key_to_delete)
+ * deletes the key that is left over: the report if one has arrived, and otherwise the marker. A
+ * call without children has neither. */
+static int finish_call(call_context *call, char kind_to_delete)
 {
     const jobq_step *failed = find_child(call, JOBQ_STEP_FAILED);
     jobq__step_record record = call->step->record;
@@ -203,7 +212,7 @@ static int finish_call(call_context *call, char key_to_delete)
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
     if (call->children.count > 0)
-        write.other = deletion_of(call_key(call, key_to_delete, &key));
+        write.other = deletion_of(call_key(call, kind_to_delete, &key));
     return save_record(call, record, write);
 }
 
@@ -222,6 +231,7 @@ static int fail_unfinished(call_context *call, const char *reason, const char *m
     return finish_call(call, JOBQ__KEY_MARKER);
 }
 
+/* Replaces the children's outcomes with those in the report, but keeps their ids. */
 static int read_report(call_context *call, jobq_slice report)
 {
     jobq__decoder in = jobq__record_open(jobq__arena_slice(&call->job->arena, report.p, report.n));
@@ -307,7 +317,7 @@ static int cancel_children(call_context *call, jobq__store *store)
     return rc;
 }
 
-/* ---- the call -------------------------------------------------------------------------------- */
+/* ---- starting, waiting and resuming ---------------------------------------------------------- */
 
 /* Ends a call whose time is up. Finished children keep their outcomes, and the others are
  * cancelled. */
@@ -333,7 +343,7 @@ static int push_and_wait(call_context *call, jobq_step *step_out)
     const int64_t timeout_at_ms = call->step->record.due_at_ms; /* 0 = never */
     const int rc = with_store(call, push_children);
 
-    if (rc == JOBQ_ENOTFOUND)
+    if (rc == JOBQ_ENOTFOUND) /* the flow has expired before the parent was retried */
         return fail_unfinished(call, "deleted", "the job was deleted");
     if (rc < 0 && !is_temporary_error(rc))
         return rc;
@@ -356,7 +366,7 @@ static int start_generation(call_context *call, jobq_step *step_out)
     jobq__step_key marker, report;
     int rc;
 
-    if (record.flow_id) {
+    if (record.flow_id) { /* the call has been started before */
         call->children.generation++;
     } else {
         rc = with_store(call, assign_ids);
@@ -389,6 +399,8 @@ static int get_or_await_report(call_context *call, jobq_slice report_key, jobq_s
     return rc;
 }
 
+/* Discards an outdated report, and starts the next generation. The record is stored as RUNNING with
+ * the deletion, so that the next run also restarts the call if this one crashes. */
 static int delete_report_and_restart(call_context *call, jobq_slice report_key, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
@@ -445,7 +457,7 @@ static int advance_call(call_context *call, jobq_step *step_out)
  * 2. start_undo starts the undo that the parent gave to the call, for the children that
  *    succeeded. */
 
-/* The result of stage 1. */
+/* What jobq__call_stop has found out about the children. */
 typedef struct {
     bool has_active_child;      /* the parent must wait */
     const char *failed_undo_id; /* a child whose undo has failed, or NULL */
@@ -485,7 +497,7 @@ static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_rec
         return 0;
     }
     rc = jobq__undo_dead_child(store, child);
-    status->has_active_child |= rc > 0;
+    status->has_active_child |= rc > 0; /* the child will run again, for its undos */
     return rc;
 }
 
@@ -508,6 +520,7 @@ static int cancel_or_undo_children(call_context *call, jobq__store *store, stop_
 
         if (child->state == JOBQ_STEP_DONE)
             continue;
+        /* A NULL queue searches all queues. */
         rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(child->child_id),
                               &found);
         if (rc == 0 && found.first)
@@ -529,9 +542,11 @@ static int stop_children(call_context *call, stop_status *status)
     return jobq__job_release_store(call->job, &access, /* for_done */ false, rc);
 }
 
-/* Suspends the job for `wait_ms`, or until the report arrives. If the report exists already,
- * awaiting it would wake the job at once, and so would awaiting nothing. The job then awaits a key
- * that is never written. */
+/* Suspends the job while its children stop: for `wait_ms`, or until the report arrives.
+ *
+ * The report may exist already, for example while dead children run their undos. The job then only
+ * needs to sleep. A suspended job sleeps only while it awaits a missing key, so it awaits one that
+ * is never written. */
 static int await_children(const call_context *call, int64_t wait_ms)
 {
     jobq__step_key key;
@@ -547,6 +562,8 @@ static int await_children(const call_context *call, int64_t wait_ms)
     return rc;
 }
 
+/* Stage 1 of undoing a call. While a child is active, this suspends the parent for at most
+ * `wait_ms`. Once none is, *failed_id_out is a child that could not be undone, or NULL. */
 int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out)
 {
@@ -559,7 +576,7 @@ int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait
     /* No handler has passed a list of children here, so take what load_children expects from the
      * record itself. */
     call.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
-    call.keys_hash = jobq__decode_int(&in);
+    call.labels_hash = jobq__decode_int(&in);
     call.children.outcomes =
         jobq__arena_alloc(&job->arena, (call.children.count + 1) * sizeof(jobq_step));
     if (!call.children.outcomes)
@@ -653,7 +670,7 @@ static int start_undo(call_context *call, const jobq_conf *options, jobq_step *s
     return rc;
 }
 
-/* ---- the step -------------------------------------------------------------------------------- */
+/* ---- the entry point ------------------------------------------------------------------------- */
 
 /* Runs each time the handler reaches the call. On entry, step_out->state is JOBQ_STEP_UNDO if the
  * call is to be undone. On return, *step_out says whether the call is suspended, has ended, or
@@ -668,7 +685,7 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
 
     call.children.messages = request->messages;
     call.children.count = request->count;
-    call.keys_hash = jobq__hash32(request->keys, request->keys_size);
+    call.labels_hash = jobq__hash32(request->keys, request->keys_size);
     call.timeout_ms = request->timeout_ms;
     for (size_t i = 0; i < request->count; i++)
         children_out[i] = (jobq_step){.state = JOBQ_STEP_RUNNING};

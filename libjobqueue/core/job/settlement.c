@@ -5,8 +5,6 @@
  * The outcome says how the attempt ended, for example "timed out". From the outcome, the retry
  * policy derives the disposition, for example "retry in 10 s" or "dead" (failed permanently). The
  * settlement is the write that applies the disposition and stores the result, error and history.
- *
- * A step is a part of a handler that has a stored result and its own retries (jobqueue/steps.h).
  */
 #include "core/job/settlement.h"
 
@@ -17,8 +15,11 @@
 #include "core/job/revision.h"
 #include "driver/driver.h"
 
-/* Returns true if the job may start. Otherwise *out has an outcome for the caller to pass to the
- * retry policy or, if out->decided is set, the finished disposition. */
+/* ---- before the attempt ---------------------------------------------------------------------- */
+
+/* Returns true if the job may start. Otherwise *out says how its delivery ends. A cancelled or
+ * undecodable job gets an outcome, which the caller passes to the retry policy. A job that the
+ * policy itself rejects gets a finished disposition, and out->decided is set. */
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
@@ -40,15 +41,18 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
         out->error = jobq_error_message(jobq_error_last());
     } else {
         /* The job has used up its tries or crashes, or has missed a deadline. It becomes dead, or
-         * with on_expire=drop is dropped. A crashed process could not store an error, and a dropped
-         * job has no result for waiting clients, so fixed texts explain these cases. */
+         * with on_expire=drop is dropped. */
         jobq__retry_reject(policy, counters, verdict, reason, &out->disposition);
         out->decided = true;
+        /* A crashed process could not store an error, so a fixed text takes its place. */
         out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
+        /* Tell a client that waits for a dropped job why there is no result. */
         out->result_error = verdict == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
     }
     return false;
 }
+
+/* ---- after the attempt ----------------------------------------------------------------------- */
 
 static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
 {
@@ -72,6 +76,7 @@ static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, in
     return jobq__failure_hook_build(arena, &dead);
 }
 
+/* Encodes this attempt's entry for the job's history, its stored list of attempts. */
 static void encode_history(const jobq__ended_delivery *ended, jobq_outcome outcome,
                            const jobq_settlement *settlement, const jobq__job_error *error,
                            jobq__buf *out)
@@ -111,9 +116,11 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }
 
-/* Whether the job is waiting to retry a failed step. `awaits` means that the job waits at a step,
- * and may be woken early, for example when its child jobs end. Of these waits, only the backoff of
- * a failed step has both a delay and an error. */
+/* Whether the job is waiting to retry a failed step. A step is a part of a handler that has a
+ * stored result and its own retries (jobqueue/steps.h).
+ *
+ * `awaits` is set whenever a job leaves its worker to wait at a step, for example also for its
+ * child jobs. Only the wait after a failed step has both a delay and an error. */
 static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
 {
     return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
@@ -148,6 +155,8 @@ static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const job
     return copy_to_arena(arena, scratch);
 }
 
+/* Combines what happened in the attempt (`ended`) and what becomes of the job (`disposition`) into
+ * the write for the store. *out points into the arguments and `arena`. */
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
@@ -174,6 +183,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
 
+    /* If the attempt adds an entry to the history, its error becomes the job's last error. Some
+     * add none, such as a wait at a step or for a missing handler, which can repeat often. Those
+     * replace the last error only if the job or a step has really failed. */
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
@@ -187,6 +199,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
         out->error = encode_last_error(ended, &error, arena, scratch);
 }
 
+/* Returns a settlement that gives a reserved job back without using a try. */
 jobq_settlement jobq__settlement_requeue(const jobq_record *record)
 {
     return (jobq_settlement){.token = record->token,
@@ -196,6 +209,7 @@ jobq_settlement jobq__settlement_requeue(const jobq_record *record)
                              .counters = record->counters};
 }
 
+/* Encodes `message` as the reason why a job has no result. The slice points into `out`. */
 jobq_slice jobq__result_error_encode(jobq__buf *out, const char *message)
 {
     const jobq__stored_result result = {.error = jobq__slice_text(message)};

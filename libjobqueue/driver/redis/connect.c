@@ -161,7 +161,7 @@ void jobq__redis_disconnect(rds_store *store)
 
 bool jobq__redis_is_connected(const rds_store *store)
 {
-    return store->cluster ? jobq__redis_cluster_is_up(store) : store->conn.fd >= 0;
+    return store->cluster ? jobq__redis_has_slot_table(store) : store->conn.fd >= 0;
 }
 
 /* ---- handshake ------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal interface of the Redis driver, with one section for each source file. Unless noted, an
- * int result is 0 or an error code.
+ * Internal interface of the Redis driver, in sections by source file. Unless noted, an int result
+ * is 0 or an error code.
  *
  * Ready and reserved jobs are in Redis streams. Streams 0 to 9 of a queue hold its jobs by
  * priority. Streams 10 to 19 do the same for jobs that have waited for a rate or concurrency limit,
@@ -67,12 +67,12 @@ typedef struct {
 } rds_local_workers;
 
 /* Passing jobs through Lua is slow, so a fetch reads one stream directly, with a plain XREADGROUP.
- * This is the stream for the next fetch. */
+ * This struct remembers which stream the next fetch should read. */
 typedef struct {
     bool is_chosen;
-    size_t queue; /* index into the caller's list of queues */
+    size_t queue; /* index into the list of queues from which the worker fetches */
     uint8_t stream;
-    /* The length and hash of the caller's list. If they change, `queue` is no longer valid. */
+    /* The length and hash of that list. If they change, `queue` is no longer valid. */
     size_t queue_count;
     uint32_t queues_hash;
     int64_t body_bytes; /* mean body size in the last reservation */
@@ -96,30 +96,43 @@ typedef struct rds_watcher rds_watcher;
 typedef struct rds_cluster rds_cluster;
 typedef struct rds_sentinels rds_sentinels;
 
+/* A handle on one store. The driver's operations receive it as `void *`. */
 typedef struct {
     const jobq_driver_config *config;
-    jobq__buf base;       /* "{prefix}" */
+    jobq__buf base; /* "{prefix}" */
+
+    /* Connections, and the workers that use them: */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
-    rds_waiter *waiter;   /* waits for jobs; NULL until used */
-    rds_watcher *watcher; /* waits for jobs in a worker with very many queues */
+    rds_waiter *waiter;   /* the subscriptions that wake an idle worker; NULL until used */
+    rds_watcher *watcher; /* tracks which of very many queues have work (watch.c) */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
+
+    /* Where and how to connect: */
     rds_tls_settings *tls;   /* NULL without TLS */
     rds_sentinels *sentinel; /* NULL without Sentinel */
     rds_address master;      /* as last reported by the sentinels */
     int64_t wait_replicas;   /* replicas that must acknowledge a push */
-    int database;
-    jobq__schema schema;
-    bool schema_checked;
+    int database;            /* the number for SELECT */
+
+    /* Learned when connecting: */
+    jobq__schema schema;       /* the version of the stored data's format */
+    bool schema_checked;       /* this library was found to support that version */
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
-    int64_t control_version;   /* last seen counter of pause, restart and cancel requests */
-    int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
+
+    /* Remembered from one operation to the next: */
+    int64_t control_version; /* last seen counter of pause, restart and cancel requests */
+    int64_t next_due_ms;     /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
-    bool maintenance_overdue;            /* store-wide maintenance is behind schedule */
-    rds_finished_reader finished_reader; /* wait_job.c */
-    int64_t leases_restored_at_ms;       /* last repair of lost leases (monotonic); 0 = never */
-    rds_script_hashes script_hashes;
+    bool maintenance_overdue; /* store-wide maintenance is behind schedule */
+    rds_finished_reader finished_reader;
+    /* Maintenance periodically restores leases that Redis may have lost. This is when it last did
+     * so (monotonic), or 0. */
+    int64_t leases_restored_at_ms;
+    rds_script_hashes script_hashes; /* for EVALSHA */
+
+    /* Temporary memory: */
     jobq__buf scratch;
     jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
@@ -136,8 +149,8 @@ static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
 
 /* ---- connections (connect.c) ----------------------------------------------------------------- */
 
-/* Call after a write that must not be lost. Returns JOBQ_EUNKNOWN if the sentinels have replaced
- * the master that acknowledged it. */
+/* Call after a write that must not be lost. If the sentinels have replaced the master that
+ * acknowledged it, returns JOBQ_EUNKNOWN, which means that the write may or may not be stored. */
 int jobq__redis_confirm_master(rds_store *store);
 /* Connects if necessary, and resets the pipeline and the store's arena. */
 int jobq__redis_ensure_connected(rds_store *store);
@@ -149,8 +162,10 @@ int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
  * server's version, mode and schema. */
 int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, jobq_slice key,
                         int64_t deadline_ms);
+/* Does the same for a given address. */
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms);
+
 /* A non-blocking jobq__redis_connect_to: call handshake_start, jobq__redis_request_wait and then
  * handshake_finish. */
 typedef struct {
@@ -160,6 +175,8 @@ typedef struct {
 int jobq__redis_handshake_start(rds_store *store, rds_conn *conn, const rds_address *address,
                                 rds_handshake *handshake);
 int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_handshake *handshake);
+
+/* Returns the monotonic `deadline_ms` for a connection attempt that starts now. */
 int64_t jobq__redis_connect_deadline(const rds_store *store);
 /* Pipelines AUTH, unless both the user and the password are absent. */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
@@ -187,8 +204,9 @@ int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
                            rds_idempotency idempotency);
 /* Sends all pipelined commands. Any error reply is an error. replies_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotency idempotency);
-/* These send a single command. An error reply is returned as an error. */
+/* Sends a single command. An error reply is returned as an error. */
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency);
+/* Does the same, and returns an iterator over the reply's elements. */
 int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency);
 /* Starts an EVALSHA with the key "{prefix:queue}" for each of the `n` queues (at most one on a
  * Cluster), or with "{prefix}" if n is 0. The caller then adds `argc` arguments. */
@@ -200,21 +218,25 @@ void jobq__redis_add_get(rds_store *store, const char *suffix);
 /* Converts an error reply to a library error, and disconnects if reconnecting could help. */
 int jobq__redis_reply_error(rds_store *store, const rds_reply *reply);
 int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
+/* Sets the error message, and returns JOBQ_ECONF. */
 int jobq__redis_config_error(const char *fmt, ...) JOBQ_PRINTF(1, 2);
 /* Turns the current error into JOBQ_EUNKNOWN and appends the explanation. */
 int jobq__redis_unknown_outcome(const char *explanation);
 
 /* ---- key names (keys.c) ---------------------------------------------------------------------- */
 
+/* Initializes store->base. */
 void jobq__redis_set_prefix(rds_store *store, const char *prefix);
 /* These overwrite and return store->scratch. It then holds "", "{prefix}<suffix>" and
  * "{prefix:queue}<suffix>", respectively. */
 jobq__buf *jobq__redis_scratch(rds_store *store);
 jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix);
 jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
-/* These add an argument to the current command. */
+/* These add an argument to the current command: a stream's key, or a worker's name in the stream's
+ * consumer group. */
 void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream);
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker);
+/* The hash of a queue's name, for the `queue_hash` fields in this file. */
 uint32_t jobq__redis_queue_hash(jobq_slice queue);
 
 /* ---- operations on many queues (queues.c) ---------------------------------------------------- */
@@ -225,7 +247,9 @@ int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *o
 /* Reads the queue names in a store-wide sorted set, such as ":queues". */
 int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out);
 
-/* The queues of one script call. */
+/* Some operations, such as renewing a worker's leases, run the same script on many queues.
+ * jobq__redis_visit_queues divides the queues into "visits", each of which is one script call, and
+ * sends all calls in one round trip. */
 typedef struct {
     rds_store *store;
     const jobq_slice *queues;
@@ -239,7 +263,7 @@ static inline void jobq__redis_begin_visit_script(const rds_visit *visit, rds_sc
     jobq__redis_begin_script(visit->store, id, visit->queues, visit->count, argc);
 }
 
-/* Callbacks for running a script on many queues in one round trip. */
+/* What to do for each visit: `add_script` pipelines the call, and `read` receives its reply. */
 typedef struct {
     void (*add_script)(const rds_visit *visit);
     int (*read)(const rds_visit *visit, const rds_reply *reply);
@@ -263,6 +287,7 @@ typedef struct {
 /* Finds the queues that may hold each id, normally one. The result is in the store's arena.
  * Commands that are already pipelined are sent in the same round trip. */
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
+
 /* A script that takes jobs of one queue, and returns a result for each. */
 typedef struct {
     /* Adds the script for the jobs at these positions of the list of ids. */
@@ -275,6 +300,7 @@ typedef struct {
 } rds_routed_call;
 /* Runs the script once for each queue of `routes`. The call consumes `routes`. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call);
+
 /* Pipelines a script that adds queues to the store's list of queues, and stores routes. The caller
  * then calls jobq__redis_add_registration `count` times. Without an id, no route is stored. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
@@ -315,6 +341,7 @@ typedef struct {
     bool reached;              /* enough sentinels are up for a failover */
     char message[200];
 } rds_quorum;
+/* Runs SENTINEL CKQUORUM. */
 rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t deadline_ms);
 
 /* ---- Cluster (client/cluster.c, client/slots.c) ---------------------------------------------- */
@@ -325,10 +352,12 @@ void jobq__redis_cluster_free(rds_cluster *cluster);
 int jobq__redis_ensure_slot_table(rds_store *store);
 /* Closes all connections and invalidates the slot table. */
 void jobq__redis_cluster_disconnect(rds_store *store);
-bool jobq__redis_cluster_is_up(const rds_store *store);
+bool jobq__redis_has_slot_table(const rds_store *store);
 /* Sends each pipelined command to the master that owns its key, and collects the replies. */
 int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t n);
+/* Finds the master that owns `key`. */
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out);
+/* Writes the addresses of up to `max` masters, and returns their number. */
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max);
 /* If the reply indicates a topology change, invalidates the slot table and returns true. */
 bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply);
@@ -345,7 +374,9 @@ bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, 
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
-/* Additional flags of a lease token, the value that identifies one delivery of a job. */
+/* Flags for rds_token, which tell what else may have to be deleted with the job. With HAS_METADATA,
+ * it may have an error and history from earlier attempts. With RESCUED, it has a record of its
+ * rescue from an expired worker. */
 enum { RDS_HAS_METADATA = 64, RDS_RESCUED = 128 };
 
 /* The id of a stream entry. */
@@ -355,13 +386,15 @@ typedef struct {
 bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out);
 void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry);
 
-/* The contents of a lease token. */
+/* The contents of a lease token, the opaque value that identifies one delivery of a job. A worker
+ * gets it with the job, and passes it back with the outcome. */
 typedef struct {
     rds_entry_id entry;
     uint32_t deliveries, queue_hash;
     uint8_t stream; /* the stream number */
     uint8_t flags;  /* RDS_JOB_FLAGS, RDS_HAS_METADATA and RDS_RESCUED */
 } rds_token;
+/* These pack and unpack a token. */
 jobq_lease_token jobq__redis_token(const rds_token *parts);
 rds_token jobq__redis_token_parts(jobq_lease_token token);
 
@@ -409,10 +442,10 @@ int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, j
 int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
                                  const jobq_settlement *settlement, jobq_slice *field_out);
 
-/* ---- parts of operations that other files use ------------------------------------------------ */
+/* ---- pushing (push.c, user_statement.c) ------------------------------------------------------ */
 
-/* push.c: adds the script arguments for one job (scripts/includes/push_item.lua). `may_replace`
- * lets it replace the job that has the same unique key, if the push asks for that. */
+/* Adds the script arguments for one job to push, an "item" (scripts/includes/push_item.lua).
+ * `may_replace` lets it replace the job that has the same unique key, if the push asks for that. */
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
 /* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED if
  * the script stored nothing because the queue or stream must be created first. */
@@ -421,40 +454,52 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
                                   size_t n);
 /* Waits until the option wait_replicas is satisfied for the server that has the queue. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
-/* user_statement.c: pipelines push_checked.lua with the items and any conditions that the
- * application attached to them. `registered` says that the queue is already in the store's list of
- * queues, to which the script cannot add it on a Cluster. */
+/* Pipelines push_checked.lua with the items and any conditions that the application attached to
+ * them. `registered` says that the queue is already in the store's list of queues, to which the
+ * script cannot add it on a Cluster. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
 
-/* journal.c: the journal is a queue's log of job events, from which limits, batches and chains
- * advance. Its "arrivals" count the jobs that have begun to wait for a limit, and its "entries" are
- * all other events. This function decodes both lists from the reply of kv_read.lua. */
+/* ---- the journal (journal.c, kv.c) ----------------------------------------------------------- */
+
+/* The journal is a queue's log of job events, such as "this job is done", from which limits,
+ * batches and chains advance. Its "arrivals" count the jobs that have begun to wait for a limit,
+ * and its "entries" are all other events. */
+
+/* Decodes the entries and the arrivals from the reply of kv_read.lua. */
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params);
 /* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
 /* Encodes an entry, as the scripts do. */
 void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry);
-/* kv.c: reads from a reply when a queue's limits, schedules or flows next need processing. */
+/* Reads from a reply when a queue's limits, schedules, batches or chains next need processing. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
-/* schema.c: parses the marker, the key with the schema's version. A missing key gives 0. */
+/* ---- the version of the data's format (schema.c) --------------------------------------------- */
+
+/* Parses the value of the key that holds the version. A missing key gives version 0. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
-/* Reads the marker from the server. With `migrate`, first writes it if it is missing or older. */
+/* Reads that key from the server. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
 
-/* wait.c: pipelines the scripts that remove this handle from its queues' lists of idle workers.
- * Returns the number of scripts. */
+/* ---- waiting (wait.c, wait_job.c, watch.c, lease.c) ------------------------------------------ */
+
+/* Each queue lists its idle workers, so that a push can wake one. This pipelines the scripts that
+ * remove the handle from those lists, and returns their number. */
 size_t jobq__redis_end_idle(rds_store *store);
 void jobq__redis_waiter_free(rds_waiter *waiter);
-int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait_job.c */
-/* watch.c: waits for jobs in a worker with very many queues. Such a worker "watches" its queues: it
- * asks which have work, and fetches only from those. */
+
+/* Blocks a client that waits for one job's result. Returns JOBQ_WAIT_JOBS if the job may have
+ * finished, another JOBQ_WAIT_* reason, or an error. */
+int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params);
+
+/* Waits for jobs in a worker with very many queues. Such a worker "watches" its queues: it asks
+ * which have work, and fetches only from those. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms);
 void jobq__redis_watcher_free(rds_watcher *watcher);
-/* lease.c: ends the worker's lease in the watched queues that have neither work nor jobs of the
- * worker, and removes them from store->local.queues. */
+/* Ends the worker's lease in the watched queues that have neither work nor jobs of the worker, and
+ * removes them from store->local.queues. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch);
 
 /* ---- driver operations (see driver.c) -------------------------------------------------------- */
@@ -462,6 +507,7 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch);
 int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
+/* Runs a statement of the application, but only if the worker still holds the job. */
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
 /* Declares jobq__redis_push and the other operations that every driver has (driver/common.h). */

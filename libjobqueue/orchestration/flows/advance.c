@@ -611,5 +611,5 @@ size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *war
     for (size_t i = 0; i < round->timer_count; i++)
         if (is_cancellation_timer(&round->timers[i]))
             jobq__cancel_members_continue(&updater, round->timers[i].subject);
-    return updater.woken;
+    return updater.woken_parents;
 }

@@ -438,7 +438,7 @@ bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
     if (rc == 0) {
         summary->is_reported = true;
         summary->is_withdrawn = false;
-        updater->woken++;
+        updater->woken_parents++;
     } else if (rc == JOBQ_EBUSY && !updater->txn->error) { /* the parent's row is locked */
         jobq__error_clear();
         jobq__task_defer(updater, task, updater->txn->now_ms + JOBQ__LOCK_RETRY_MS);

@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * The working state for updating flows (chains, batches and graphs of jobs, their "members") during
- * one "round", which is one transaction of a queue's background work (coordinator/round.h). It
- * consists of the flows that were loaded, and a list of tasks.
+ * The working state for updating flows. A flow is a chain, batch or graph of jobs, its "members".
+ * Its callbacks, such as a batch's `catch`, also run as jobs. format.h describes the stored
+ * records.
  *
- * advance.c applies events, such as "this job is done", to the counters of flows. That takes a
- * bounded amount of work per event. Everything else, such as pushing the job's dependents, is a
- * task (tasks.c), which is saved in a timer for a later round if the commit is full. format.h
- * describes the stored records.
+ * An updater lives for one "round", which is one transaction of a queue's background work
+ * (coordinator/round.h). Suppose that job A of a graph is done, and 5000 jobs depend on it:
  *
- * A flow's "creator" is the process that stores it, in several chunks if it is large. Its "parent",
- * if it has one, is the job that has started the members as its child jobs.
+ * 1. advance.c reads the event "A is done", loads the flow and updates its counters.
+ * 2. Pushing the dependents may be too much for one transaction, so it adds a "task" for that.
+ * 3. tasks.c runs the task until the transaction is full. It then saves the task in a stored timer,
+ *    from which a later round continues.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
 #define JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
 
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/format.h"
+
+/* ---- the state of a round -------------------------------------------------------------------- */
 
 /* A flow that this round has loaded. Its summary (state and counters) is stored at the end. */
 typedef struct jobq__loaded_flow {
@@ -28,7 +30,10 @@ typedef struct jobq__loaded_flow {
     jobq__flow_summary summary;
 } jobq__loaded_flow;
 
-/* The type of a task. It is also the first byte of the timer's payload when the task is saved. */
+/* The type of a task. It is also the first byte of the timer's payload when the task is saved.
+ *
+ * A flow's "creator" is the process that stores it, in several chunks if it is large. Its "parent",
+ * if it has one, is the job that has started the members as its child jobs and waits for them. */
 typedef enum {
     JOBQ__TASK_NOTIFY = 'n',        /* tell the dependents of member `index` that it is done */
     JOBQ__TASK_CALLBACK = 'c',      /* enqueue the callback that has this `index` */
@@ -37,56 +42,76 @@ typedef enum {
     JOBQ__TASK_EXPIRE = 'e',        /* delete the flow */
     JOBQ__TASK_REPORT = 'p',        /* give the outcomes of the members to the parent */
     JOBQ__TASK_WATCH = 'P',         /* cancel the flow if its parent no longer waits */
-    JOBQ__TASK_CANCEL_MEMBERS = 'w' /* cancel_members.c, which has its own format */
+    JOBQ__TASK_CANCEL_MEMBERS = 'w' /* cancel its members in this queue (cancel_members.c) */
 } jobq__task_type;
 
 typedef struct jobq__task {
     struct jobq__task *next;
     jobq__task_type type;
     jobq__loaded_flow *flow;
-    int64_t index;
+    int64_t index; /* the number of a member or callback in the flow; see the types above */
+
     /* The task's progress through the jobs to enqueue: the dependents, or one callback. */
     int64_t position;       /* the next one to handle */
-    int64_t prefetched_end; /* the first one that this round has not read */
+    int64_t prefetched_end; /* the first one whose record this round has not read */
 } jobq__task;
 
 typedef struct {
     jobq__txn *txn;
     jobq__outbox *outbox; /* collects the events for other queues */
-    char *warning;        /* for the log */
+    char *warning;        /* a buffer that receives a log line about a problem */
     size_t warning_size;
     bool has_backlog; /* the queue may have events that this round has not read */
-    jobq__loaded_flow *flows;
-    jobq__task *tasks, **tasks_end;
+
+    jobq__loaded_flow *flows;       /* a linked list */
+    jobq__task *tasks, **tasks_end; /* a linked list, and the link at which to append */
+
+    /* These bound the work of one round: */
     size_t read_nodes, read_bytes; /* how many records and bytes the tasks have read */
     int64_t slow_work_until_ms;    /* see jobq__updater_has_time */
-    size_t woken;                  /* how many parents were given their children's outcomes */
+
+    size_t woken_parents; /* output: how many got their children's outcomes */
 } jobq__flow_updater;
+
+/* ---- updating a flow ------------------------------------------------------------------------- */
 
 /* Finds the flow, or adds it and prefetches its summary. Returns NULL after an error, and for an
  * invalid id. */
 jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slice id);
-/* Executes a PUSH or CANCEL_MEMBERS event, or forwards any event for another queue. */
+/* Delivers an event, such as "push this member", to the queue event->to. The members of a flow can
+ * be in several queues, but a round changes only its own. An event for another queue therefore goes
+ * into the outbox. For this queue, PUSH and CANCEL_MEMBERS events take effect and others are
+ * ignored. */
 void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_event *event);
 /* Enqueues a callback, unless the flow has none of this kind or has already triggered it. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                  jobq_flow_callback_kind which);
+
+/* ---- ending a flow early --------------------------------------------------------------------- */
+
 /* Gives a flow its final state, unless it is stopped already, and cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state);
-/* Stops a flow whose creator has given up. Does nothing if all members were stored. */
+/* Stops a flow whose creator has died or given up after storing only some of the members, and
+ * triggers its `catch`. Does nothing if all members were stored. */
 void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow);
-/* Stops a flow that its parent no longer wants. */
+/* Cancels child jobs for which their parent no longer waits, for example after a timeout. */
 void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow);
-/* Stores and logs that `record`, which is a description, is damaged. */
+
+/* ---- records that cannot be decoded ---------------------------------------------------------- */
+
+/* Logs the damage, and saves it for `jobqueue doctor`. `record` is a phrase for the message, such
+ * as "the record of a callback". */
 void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                               const char *record);
-/* Reports that the record ("node") of the member or callback `index` is damaged. For a member, it
- * also triggers the flow's `catch`. The caller must leave the node as it is and continue without
- * it. */
+/* Does the same for a "node", the record that holds the job of the member or callback `index` until
+ * it is pushed. For a member, this also triggers the flow's `catch`. The caller must leave the node
+ * as it is and continue without it. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index);
 
-/* Adds a task for jobq__tasks_run. */
+/* ---- tasks ----------------------------------------------------------------------------------- */
+
+/* Adds a task that jobq__tasks_run starts later in this round. */
 void jobq__task_add(jobq__flow_updater *updater, jobq__task task);
 /* Saves a task in a timer, so that a later round runs it at `at_ms`. */
 void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64_t at_ms);

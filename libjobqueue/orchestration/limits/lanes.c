@@ -11,9 +11,12 @@
  *     alice   {Export}   Export, Export   room in the limit of Export
  *     bob     {Export}   Export           room in the limit of Export
  *
- * Lanes with the same condition form a "wait list". Workers apply limits in "rounds", each of which
- * loads the state, makes the allowed jobs ready and stores the state again. A round reads the list
- * of the {Export} lanes only if another export may start, and serves the lowest `turn` first.
+ * Lanes with the same condition form a "wait list". It is sorted by `turn`, a number that gives a
+ * lane's place in line, so that Alice and Bob are served fairly.
+ *
+ * Workers apply limits in "rounds". A round is one transaction (`txn`) that loads the state, makes
+ * the allowed jobs ready and stores the state again. It reads the list of the {Export} lanes only
+ * if another export may start.
  *
  * The state is in the queue's sorted key-value map:
  *
@@ -94,8 +97,12 @@ bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
-/* A condition also has the highest priority of the lane's jobs, or JOBQ__TOP_PRIORITY if that is
- * unknown. A round that wants only jobs of at least `min_priority` can thus skip the lane. */
+/* Whether a lane with this condition may have a job made ready now.
+ *
+ * Priority matters as well as room. While workers are busy with ready jobs of priority 5, a less
+ * urgent job would occupy its limit without starting, so the round has a `min_priority` of 5.
+ * condition.priority is the highest priority in the lane. If that is unknown, it is
+ * JOBQ__TOP_PRIORITY, which always passes. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority)
 {
@@ -150,6 +157,7 @@ static jobq_slice wait_list_key(jobq__txn *txn, jobq_slice group, const jobq__la
     return jobq__txn_encoded(txn);
 }
 
+/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
 jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit)
 {
     jobq_slice prefix;
@@ -178,8 +186,11 @@ static bool is_same_condition(jobq__condition a, jobq__condition b)
     return a.priority == b.priority && jobq__slice_equal(a.selectors, b.selectors);
 }
 
-/* Notes that a lane waits for the condition, and adds a wait list if there is none yet. `has_key`
- * says whether the lane has a key in the list. Only the lanes of the default group do not. */
+/* Notes that a lane waits for the condition, and adds a wait list if there is none yet.
+ *
+ * A lane's key in the list tells a round which group to load. Jobs without a group are in a hidden
+ * "default group", which every round loads anyway. `has_key` is false for the lanes of that
+ * group. */
 static void register_wait_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
 {
     jobq__wait_list **link = &queue->lists;
@@ -202,6 +213,7 @@ static bool has_lanes(const jobq__wait_list *list)
     return list->has_keys || list->has_default_group_lane;
 }
 
+/* Whether the condition of any waiting lane holds. */
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority)
 {
     for (const jobq__wait_list *list = queue->lists; list; list = list->next)
@@ -210,8 +222,9 @@ bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priorit
     return false;
 }
 
-/* ---- the lanes of a queue -------------------------------------------------------------------- */
+/* ---- the queue's record ---------------------------------------------------------------------- */
 
+/* Reads two lists: each selector's id with its usage, and then the condition of each wait list. */
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
 {
     while (jobq__decode_byte(in) == MORE) {
@@ -242,8 +255,8 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
     bool is_in_use = false;
 
     for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
-        /* A timer is named like a lane, and its round loads the group in that name. This timer
-         * concerns no particular group, because the round finds the lanes in the wait lists. */
+        /* A timer's name has the form of a lane's name, a group followed by selectors. The group is
+         * empty here, because a selector's rate applies to all groups. */
         const jobq_slice timer_name = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
         const bool lanes_wait_for_rate =
             !jobq__usage_has_permit(&item->usage) && has_lane_waiting_for(queue, item->id);
@@ -254,6 +267,7 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
     return is_in_use;
 }
 
+/* The reverse of jobq__queue_lanes_decode. Unused selectors and lists without keys are left out. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
 {
     jobq__buf *out = jobq__txn_encoder(queue->txn);
@@ -312,14 +326,17 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
     return last->next;
 }
 
-/* Whether the lane belongs in a wait list. That can apply even to a base lane: its jobs may have
- * too low a priority, or its group must run in order, so that mails wait behind an export. */
+/* Whether the lane belongs in a wait list. The three cases are:
+ * - its jobs match a selector, as Alice's exports do;
+ * - its group must run in order, so that her mails wait for the limit of an export ahead of them;
+ * - its jobs were held back because their priority is too low. */
 bool jobq__lane_is_conditional(const jobq__lane *lane)
 {
     return lane->selectors.n > 0 || lane->condition.selectors.n > 0 ||
            lane->condition.priority < JOBQ__TOP_PRIORITY;
 }
 
+/* Reads the lanes in a group's record into the linked list that starts at `base`. */
 void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, jobq__lane *base)
 {
     jobq__lane_init(base, jobq__slice_text(""));
@@ -337,8 +354,8 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 {
     for (const jobq__lane *lane = base; lane; lane = lane->next) {
-        /* A base lane is stored only if it has a turn, which it gets by waiting for a condition.
-         * Whether it has jobs is known from the counts that state.c stores for the group. */
+        /* A turn of 0 means that the lane has not had to wait for a condition. Such a base lane
+         * needs no entry, because the group's counts (state.c) show whether it has jobs. */
         if (!lane->has_jobs || (lane == base && lane->turn == 0))
             continue;
         jobq__buf_addc(out, MORE);
@@ -351,7 +368,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 }
 
 /* Replaces the lane's key in the store. A NULL slice means that the lane has no key. */
-static void replace_key(jobq__txn *txn, jobq__lane *lane, jobq_slice key)
+static void replace_wait_list_key(jobq__txn *txn, jobq__lane *lane, jobq_slice key)
 {
     if (jobq__slice_equal(key, lane->key))
         return;
@@ -367,8 +384,7 @@ static void replace_key(jobq__txn *txn, jobq__lane *lane, jobq_slice key)
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room)
 {
-    /* Jobs without a group are in a hidden default group. Every round loads that group, and so
-     * finds its lanes without keys. */
+    /* False for the default group; see register_wait_list. */
     const bool needs_keys = jobq__group_is_user_defined(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {
@@ -385,6 +401,6 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
             register_wait_list(queue, lane->condition, needs_keys);
         if (is_listed && needs_keys)
             key = wait_list_key(queue->txn, group, lane, lane->condition);
-        replace_key(queue->txn, lane, key);
+        replace_wait_list_key(queue->txn, lane, key);
     }
 }

@@ -43,8 +43,9 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool pau
     /* This environment variable tells the process its socket, its parent, the restart requests that
      * the pool's previous process has obeyed, the stable part of its worker id, and its pool. */
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
-                 ends[1], (int)getpid(), (long long)process->seen.generation,
-                 (long long)process->seen.control_version, (unsigned)process->instance, pool);
+                 ends[1], (int)getpid(), (long long)process->seen_restarts.generation,
+                 (long long)process->seen_restarts.control_version, (unsigned)process->instance,
+                 pool);
     if (paused)
         write_signal_byte(process, PAUSE_SIGNAL); /* the worker reads this before its first job */
     process->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
@@ -71,9 +72,9 @@ static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
 static void read_report(jobq__subprocess *process, char *text)
 {
     process->flags = strtoll(text, &text, 10);
-    process->seen.generation = strtoll(text, &text, 10);
-    process->seen.control_version = strtoll(text, &text, 10);
-    process->reported_ms = jobq__clock_mono_ms();
+    process->seen_restarts.generation = strtoll(text, &text, 10);
+    process->seen_restarts.control_version = strtoll(text, &text, 10);
+    process->last_report_at_ms = jobq__clock_mono_ms();
 }
 
 static void handle_message(jobq__subprocess *process, const char *keyword, char *text)
@@ -81,7 +82,7 @@ static void handle_message(jobq__subprocess *process, const char *keyword, char 
     if (strcmp(keyword, "file") == 0 && process->files) /* a source file for --reload to watch */
         jobq__watch_list_add(process->files, text);
     else if (strcmp(keyword, "pools") == 0) /* the pool names in the application's configuration */
-        jobq__format(process->pools, sizeof(process->pools), "%s", text);
+        jobq__format(process->configured_pools, sizeof(process->configured_pools), "%s", text);
     else if (strcmp(keyword, "report") == 0)
         read_report(process, text);
 }
@@ -114,7 +115,7 @@ static bool has_loaded(const jobq__subprocess *process)
 
 static void kill_with_descendants(jobq__subprocess *process)
 {
-    process->killed = true;
+    process->killed_while_loading = true;
     kill(-process->pid, SIGKILL);
     kill(process->pid, SIGKILL); /* it may not have created its process group yet */
 }

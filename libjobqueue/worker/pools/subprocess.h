@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor's handle on the worker process of one pool (supervisor.h). The two talk over a
- * socket pair (channel.h).
+ * The supervisor's handle on one worker process. An application can configure several "pools",
+ * which are workers with their own queues and options. The supervisor (supervisor.h) keeps a
+ * process running for each.
+ *
+ * The two talk over a socket pair (channel.h). The supervisor passes signals on. The process first
+ * loads the application, and then sends reports of its state.
  */
 #ifndef JOBQ_WORKER_POOLS_SUBPROCESS_H
 #define JOBQ_WORKER_POOLS_SUBPROCESS_H
@@ -9,28 +13,36 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/watch.h"
 
-/* The caller sets `files`, `instance` and `seen` before it starts the process. */
+/* The caller sets `files`, `instance` and `seen_restarts` before it starts the process. */
 typedef struct {
     pid_t pid;
-    int fd;                  /* the supervisor's end of the socket pair */
-    bool killed;             /* by the supervisor, while the application was still loading */
-    jobq__watch_list *files; /* receives the paths that the process loads (--reload), or NULL */
-    uint32_t instance;       /* the part of the worker id that stays the same across restarts */
+    int fd;                    /* the supervisor's end of the socket pair */
+    bool killed_while_loading; /* by jobq__subprocess_signal */
+    /* With --reload, this collects the source files that the process loads. Otherwise NULL. */
+    jobq__watch_list *files;
+    uint32_t instance; /* the part of the worker id that stays the same across restarts */
 
-    /* Updated from the messages of the process: */
-    int64_t flags;          /* JOBQ__REPORT_*; 0 until the application has loaded */
-    jobq_restart_mark seen; /* identifies the restart requests that the pool has already seen */
-    int64_t reported_ms;
-    char pools[JOBQ__CHANNEL_LINE_SIZE]; /* the configured names, separated by spaces, or empty */
+    /* The remaining fields are updated from the messages of the process. */
+
+    int64_t flags; /* its last reported state (JOBQ__REPORT_*); 0 while it is still loading */
+    /* The last restart request that the pool has seen. Each process inherits this from the one
+     * before it, so that it obeys only newer requests. */
+    jobq_restart_mark seen_restarts;
+    int64_t last_report_at_ms; /* monotonic; reports also serve as a sign of life */
+    /* The names of all pools, separated by spaces, or empty if the process has sent none. The
+     * supervisor never reloads the configuration, and learns of added or removed pools in this
+     * way. */
+    char configured_pools[JOBQ__CHANNEL_LINE_SIZE];
 } jobq__subprocess;
 
-/* Executes this program's command line again to run `pool`. Returns 0 or JOBQ_EIO. The caller
- * closes process->fd after reaping the process. */
+/* Executes this program's command line again to run `pool`. With `paused`, the worker takes no jobs
+ * until it is resumed. Returns 0 or JOBQ_EIO. The caller closes process->fd after reaping the
+ * process. */
 int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused);
 /* Reads the pending messages of the process into its fields, without blocking. */
 void jobq__subprocess_read(jobq__subprocess *process);
-/* Passes a signal on. If the process is still loading the application, SIGHUP or a stop signal
- * kills it instead. */
+/* Passes a signal on. A process that is still loading the application has no jobs to finish, so
+ * SIGHUP (restart) or a stop signal kills it instead. */
 void jobq__subprocess_signal(jobq__subprocess *process, int signal_number);
 
 bool jobq__is_stop_signal(int signal_number); /* SIGTERM, SIGINT or SIGQUIT */

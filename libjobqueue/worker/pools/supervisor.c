@@ -289,7 +289,7 @@ static void handle_draining(supervisor_state *supervisor, pool_state *pool)
  * changed. This adopts that list, unless a newer process has already sent one. */
 static void adopt_pool_list(supervisor_state *supervisor, const pool_process *process)
 {
-    const char *names = process->subprocess.pools;
+    const char *names = process->subprocess.configured_pools;
 
     if (!names[0] || process->number <= supervisor->pool_list_sender || supervisor->stopping)
         return;
@@ -303,7 +303,7 @@ static void handle_reports(supervisor_state *supervisor, pool_process *process)
 {
     jobq__subprocess *subprocess = &process->subprocess;
 
-    jobq__subprocess_read(subprocess); /* updates its `pools`, `flags` and `seen` */
+    jobq__subprocess_read(subprocess); /* updates the fields that the process reports */
     adopt_pool_list(supervisor, process);
     if (subprocess->flags & JOBQ__REPORT_ROLLING)
         enable_rolling_restart(supervisor);
@@ -312,7 +312,7 @@ static void handle_reports(supervisor_state *supervisor, pool_process *process)
 
     if (!process->pool) /* it was replaced, or its pool was removed */
         return;
-    process->pool->seen_restarts = subprocess->seen;
+    process->pool->seen_restarts = subprocess->seen_restarts;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
         process->pool->in_first_startup = false;
     if (is_draining_for_restart(process))
@@ -423,7 +423,7 @@ static void handle_exit(supervisor_state *supervisor, pool_process *process, int
     if (process->pool)
         reset_pool(process->pool, NOT_SCHEDULED);
     /* A process that ended or was killed while it was still loading has not run any jobs. */
-    if (code == 0 || !has_worker_started(process) || process->subprocess.killed)
+    if (code == 0 || !has_worker_started(process) || process->subprocess.killed_while_loading)
         return;
     if (supervisor->stopping)
         keep_first_failure(supervisor, code);
@@ -475,7 +475,7 @@ static void start_process(supervisor_state *supervisor, pool_state *pool)
     reset_pool(pool, NOT_SCHEDULED);
     if (process) {
         process->subprocess = (jobq__subprocess){.files = supervisor->watched_files,
-                                                 .seen = pool->seen_restarts,
+                                                 .seen_restarts = pool->seen_restarts,
                                                  .instance = pool->instance};
         rc = jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused);
     } else {
@@ -544,7 +544,7 @@ static bool is_hung(const supervisor_state *supervisor, const pool_process *proc
 
     if (!process || !has_worker_started(process))
         return false;
-    silence_ms = supervisor->now_ms - process->subprocess.reported_ms;
+    silence_ms = supervisor->now_ms - process->subprocess.last_report_at_ms;
     return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.keep_alive_interval_ms;
 }
 

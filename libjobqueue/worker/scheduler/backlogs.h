@@ -2,6 +2,10 @@
  *
  * Periodically records the backlog (the number of unfinished jobs) of the worker's queues in the
  * metrics.
+ *
+ * A worker may serve thousands of mostly empty queues, and counting the jobs of all would be slow.
+ * Every ten seconds, it therefore selects the queues to sample: those from which it currently
+ * fetches (active.h), those that had a backlog last time, and two more in rotation.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_BACKLOGS_H
 #define JOBQ_WORKER_SCHEDULER_BACKLOGS_H
@@ -13,11 +17,12 @@ typedef struct jobq__backlogs {
     jobq__buf queues;          /* the queues to sample, as an array of jobq_slice */
     int64_t next_selection_ms; /* when to choose `queues` again; 0 before the first time */
     int64_t sample_at_ms;      /* when the next of them is due for a sample */
-    size_t rotation;           /* round-robin offset, which selects among the inactive queues */
+    size_t rotation;           /* advances with each selection, so every queue gets a turn */
 } jobq__backlogs;
 
-/* Call in each iteration of the scheduler's loop. A worker with child processes samples at most one
- * queue per call, so that they do not have to wait for jobs. */
+/* Takes the samples that are due. Call it in each iteration of the scheduler's loop. That loop also
+ * supplies the child processes with jobs, so a worker with children samples at most one queue per
+ * call. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler);
 
 #endif

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes jobs for the shared-memory ring buffer of a child process (ipc/shm.h). A large body goes
- * into the child's separate overflow buffer.
+ * Sends a job that the worker has fetched (`inflight`) to the child process that will run it. The
+ * job is written to the child's ring buffer in shared memory (ipc/shm.h) as this message:
+ *
+ *     jobq__job_message (numbers, options, lengths) | id | queue | name | header | body
+ *
+ * A body that is too large for the ring goes into the child's overflow buffer, which holds one body
+ * at a time. common/decode.c reads the message.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ENCODE_H
 #define JOBQ_WORKER_SCHEDULER_ENCODE_H
@@ -9,14 +14,24 @@
 #include "worker/scheduler/children.h"
 #include "worker/scheduler/state.h"
 
-/* Fills the fixed part of a message. */
-void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight);
-/* Writes the job's id, queue, name and header at `p`, and returns the position after them. */
-char *jobq__message_put_strings(char *p, const jobq__job_message *message,
-                                const jobq__inflight *inflight);
-bool jobq__message_is_large(const jobq__inflight *inflight); /* needs the overflow buffer */
-/* Returns false if the ring or the overflow buffer is full. */
+/* ---- sending a job --------------------------------------------------------------------------- */
+
+/* Writes the whole message. Returns false, without sending anything, if the ring is full or if the
+ * job needs the overflow buffer and that is occupied. */
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
                          const jobq__inflight *inflight);
+/* Whether the job needs the overflow buffer. */
+bool jobq__message_is_large(const jobq__inflight *inflight);
+
+/* ---- parts of a message ---------------------------------------------------------------------- */
+
+/* event_queue.c uses these to describe the job in an event such as job.crashed. */
+
+/* Fills the struct with which a message starts. */
+void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight);
+/* Writes the job's id, queue, name and header at `p`, with the lengths that are in `message`.
+ * Returns the position after them. */
+char *jobq__message_put_strings(char *p, const jobq__job_message *message,
+                                const jobq__inflight *inflight);
 
 #endif

@@ -156,7 +156,7 @@ void jobq__redis_cluster_disconnect(rds_store *store)
     cluster->has_slot_table = false;
 }
 
-bool jobq__redis_cluster_is_up(const rds_store *store)
+bool jobq__redis_has_slot_table(const rds_store *store)
 {
     return store->cluster->has_slot_table;
 }

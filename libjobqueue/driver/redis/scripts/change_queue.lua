@@ -9,11 +9,11 @@
 --   ARGV[3..]   for each job:
 --                 - its id
 --                 - its fence (total number of deliveries) as the caller read it
---                 - the due time that keeps its place in line; see move_waiting
+--                 - latest_due_at, to which the job may be backdated; see move_waiting
 --
 -- Returns one result per job:
 --   0               it was moved
---   JOBQ_ENOTFOUND  the source has no such job in that state, or the caller must check it again
+--   JOBQ_ENOTFOUND  the source has no such job in that state, or it may have changed (see move)
 --   JOBQ_EPENDING   it shares its unique key with another job, so the two must stay in one queue
 --   JOBQ_EEXISTS    its unique key is taken in the target
 --
@@ -41,6 +41,8 @@
 local source, target, moves_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
 local DEFAULT_GROUP = '\1' -- a queue with limits gives this group to jobs that have none
 
+-- ---- reading and checking a job -----------------------------------------------------------------
+
 -- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
 -- ("stream number:entry id") and `progress`. Returns nil if the job is reserved or gone.
 local function read_ready(id, location)
@@ -51,9 +53,9 @@ local function read_ready(id, location)
         return nil
     end
 
-    -- A stream entry cannot be changed. If the job was delivered before, for example to a worker
-    -- that died, its crash counters, progress and cancel request are therefore in other keys. They
-    -- are merged into the record here, so that they move with the job.
+    -- A stream entry cannot be changed. What has happened to the job since it entered the stream is
+    -- therefore in other keys: its progress, a cancel request, and its crash counters if it was
+    -- "rescued" from a worker that died. Merge these into the record, so that they move too.
     local stored_meta = redelivery_meta(source, stream_number, entry_id, job, entry_meta)
     local meta = decode_meta(stored_meta, entry_id, delivery_count)
     local rescue_counters = call('HGET', source .. ':rescued', location)
@@ -61,13 +63,17 @@ local function read_ready(id, location)
     if rescue_counters then
         merge_rescue_counters(meta, rescue_counters)
     end
-    meta.has_detail = meta.has_detail or progress -- move_data puts the progress into :detail
+
+    -- These flags tell later readers to look in the hash :detail, where move_data puts the
+    -- progress, and to look for attachments.
+    meta.has_detail = meta.has_detail or progress
     meta.has_attachments = meta.fence > 0 and job_has_attachments(source, id)
     local merged_meta = encode_meta(meta, cancel_request(source, location, stored_meta))
     return {
         state = JOBQ_READY, location = location,
         priority = stream_number % RDS_PRIORITIES, -- each priority has two streams
         job = job,
+        -- Keep the "admission" flags, which say how the job counts against the source's limits.
         meta = with_admission(merged_meta, admission_of(stored_meta)), progress = progress,
     }
 end
@@ -77,7 +83,7 @@ local function read_job(id)
     local location = locate(source, id)
     if moves_dead then
         return read_dead_record(source, id)
-    elseif location ~= IN_RECORDS then
+    elseif location ~= IN_RECORDS then -- it is in a stream, or does not exist (nil)
         return location and read_ready(id, location)
     end
     local record = read_record(source, id)
@@ -97,6 +103,8 @@ local function check_unique_key(id, job)
     end
     return 0, is_owner and key
 end
+
+-- ---- moving a job -------------------------------------------------------------------------------
 
 -- Moves a field between the queues' hashes with the suffix `hash`. Returns its value, or false.
 local function move_field(hash, field)
@@ -147,12 +155,13 @@ local function move_dead(id, record)
     delete_finished_record(source, id)
 end
 
--- Moves a ready, delayed or blocked job. Its "admission" flags say how it counts against the
--- source's limits, and become 0 in the target.
+-- Moves a ready, delayed or blocked job. It has yet to pass the target's limits, so its admission
+-- flags are cleared to 0.
 local function move_waiting(id, record, latest_due_at)
     local admission, due_at = admission_of(record.meta), available_time_of(record.meta)
-    -- A job that a limit has let through, or has put first in line, loses that status in the move.
-    -- The caller then passes the time of its push, which keeps it ahead of the jobs behind it.
+    -- Suppose that A was pushed at 10:00 and B at 10:01, and A's retry became due at 10:05. A can
+    -- still be ahead of B, because a limit has let it through or put it first in line. The move
+    -- loses that status, so the caller passes 10:00 as latest_due_at to keep A ahead.
     if record.state == JOBQ_BLOCKED or has_flag(admission, JOBQ_ADMISSION_ADMITTED) then
         due_at = math.min(due_at, latest_due_at)
     end
@@ -170,7 +179,7 @@ local function move_waiting(id, record, latest_due_at)
 
     -- Tell the source's workers that the job's share of the limits is free, and delete the job.
     journal_change(source, record.job, admission, 0)
-    if record.location then
+    if record.location then -- it came from a stream
         delete_entry(source, record.location)
         call('HDEL', source .. ':ids', id)
     else
@@ -184,8 +193,9 @@ end
 -- Moves one job, and returns its result.
 local function move(id, fence, latest_due_at)
     local record = read_job(id)
-    -- The caller has checked that the job's attachments allow a move. If the job has been
-    -- delivered since then, they may have changed.
+    -- A job that has started child jobs must stay, because they report to its queue. The caller has
+    -- ruled that out by reading the job's attachments. If the job has run since then (its fence has
+    -- grown) and has attachments, that check is out of date.
     if not record or
         (decode_meta(record.meta).fence > fence and job_has_attachments(source, id)) then
         return JOBQ_ENOTFOUND

@@ -1,9 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Making due jobs ready (promotion), making the jobs of workers whose lease has expired ready again
--- (rescue), and deleting expired data. :uptime is the time since the boot whose id is :boot.
+-- The queries of periodic maintenance (maintain.c). It makes due jobs ready (promotion), makes the
+-- jobs of workers whose lease has expired ready again (rescue), and deletes expired data.
 --
--- `seq` is a job's primary key and `key` is a worker's. Names in braces are constants or fragments.
+-- `seq` is a job's primary key and `key` is a worker's. Names in braces are constants or fragments,
+-- from this file or common.sql.
+--
+-- Leases must not depend on changes of the wall clock (:now), so they are measured from the
+-- machine's boot. :boot identifies the current boot, and :uptime is the time since then.
+
+-- ---- when maintenance is next due ---------------------------------------------------------------
 
 -- name: next_due_times
 -- Returns when the next delay ends, and when the next retention of a finished job ends.
@@ -16,11 +22,15 @@ SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
 
 -- name: next_lease_expiry
 -- Returns the earliest lease expiry as a wall-clock time. A lease from an earlier boot counts as
--- having expired when this boot began.
+-- having expired when this boot began. A worker passes its own key as :except_worker.
 -- params: boot, uptime, now, except_worker
 SELECT min(CASE WHEN boot = :boot THEN lease_expires_at ELSE 0 END) - :uptime + :now
 FROM jobqueue_worker w
 WHERE key <> :except_worker AND {needs_rescue_on_expiry};
+
+-- ---- promotion ----------------------------------------------------------------------------------
+
+-- The three statements run in this order, and select the same rows of jobqueue_delayed.
 
 -- fragment: due_entries
 jobqueue_delayed WHERE due <= :now ORDER BY due, seq LIMIT :limit
@@ -43,7 +53,14 @@ SELECT * FROM (SELECT queue, rank, due, seq FROM {due_entries}) e WHERE NOT {has
 -- params: now, limit
 DELETE FROM jobqueue_delayed WHERE (due, seq) IN (SELECT due, seq FROM {due_entries});
 
+-- ---- rescue -------------------------------------------------------------------------------------
+
+-- For each expired worker, the caller repeats first_reservation, rescue_job and
+-- delete_expired_reservation, and makes each job ready. It ends with mark_worker_rescued, or with
+-- delete_idle_worker if it found no job.
+
 -- name: next_expired_worker
+-- `running` lists the jobs that the worker had started, as opposed to only prefetched.
 -- params: boot, uptime, after_key
 SELECT key, running, id FROM jobqueue_worker w
 WHERE key > :after_key AND NOT {is_alive(w)} AND {needs_rescue_on_expiry}
@@ -51,6 +68,7 @@ ORDER BY key
 LIMIT 1;
 
 -- name: first_reservation
+-- The nonce identifies this delivery of the job. The caller looks for it in `running`.
 -- params: worker
 SELECT seq, nonce FROM jobqueue_reserved WHERE worker = :worker ORDER BY queue, seq LIMIT 1;
 
@@ -73,6 +91,10 @@ LIMIT 1;
 -- name: rescue_job
 -- Counts a crash if the job was running or has stalled too often in a row, and otherwise a stall (a
 -- delivery whose lease expired before the job started).
+-- A crash resets `stalls`, which is how RETURNING recognizes it.
+--
+-- :has_crash_entry says that the caller will add a crash to the job's history. has_detail must then
+-- be set, because it says that the job has rows in other tables, such as that history.
 -- params: seq, was_running, stalls_per_crash, has_crash_entry
 UPDATE jobqueue_job SET
     rescued = 1, {count_delivery},
@@ -91,6 +113,7 @@ DELETE FROM jobqueue_reserved WHERE seq = :seq;
 UPDATE jobqueue_worker SET rescued = 1 WHERE key = :key;
 
 -- name: delete_idle_worker
+-- A worker that has lost jobs in an earlier call is left to delete_rescued_workers.
 -- params: key
 DELETE FROM jobqueue_worker WHERE key = :key AND rescued = 0;
 
@@ -101,11 +124,14 @@ DELETE FROM jobqueue_worker AS w
 WHERE rescued = 1 AND (boot <> :boot OR lease_expires_at <= :uptime - :retention_ms)
     AND NOT {has_reservations(w)};
 
+-- ---- deleting finished jobs and unused queues ---------------------------------------------------
+
 -- name: first_expired_job
 -- params: now
 SELECT seq FROM jobqueue_job WHERE keep_until <= :now ORDER BY keep_until LIMIT 1;
 
 -- name: is_cleanup_due
+-- Returns a row if any queue is due for check_queues.
 -- params: now
 SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now;
 
