@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks the results of driver operations, so that the layers above can rely on them even if the
- * server is faulty or its data is damaged. A "check" function returns 0 or JOBQ_EPROTO.
- *
- * One damaged job, worker or logged event must not fail a call that also returns healthy ones. The
- * "sanitize" functions therefore force its fields into their ranges, and leave the store unchanged.
- * In a name or id, "?" replaces each byte that is not valid. They can fail only with JOBQ_ENOMEM.
+ * Validates what a driver has read from its database, so that the layers above can rely on it even
+ * if the server is faulty or its data is damaged. store_ops.c calls these functions after the
+ * driver's operations, whose parameter structs (driver/interface.h) hold both request and reply.
  */
 #ifndef JOBQ_DRIVER_REPLY_CHECK_H
 #define JOBQ_DRIVER_REPLY_CHECK_H
@@ -15,20 +12,45 @@
 /* No real time in milliseconds or count reaches this. Sums of such values cannot overflow. */
 #define JOBQ__REPLY_NUMBER_LIMIT (INT64_C(1) << 48)
 
+/* ---- rejecting an impossible reply ----------------------------------------------------------- */
+
+/* Each function returns 0 if the stated condition holds, and otherwise JOBQ_EPROTO. `driver` only
+ * supplies the name for the error message. */
+
+/* The server's current time is neither negative nor absurdly large. */
 int jobq__reply_check_clock(const jobq_driver *driver, int64_t now_ms);
+/* Each push whose unique key was taken names the job that has the key. */
 int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, size_t n);
+/* A read of a queue's key-value map and event log has a valid time, no more items than were
+ * requested, and no key outside the requested ranges. */
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read);
+/* A peek, which reads waiting jobs without reserving them, has no more jobs than were requested,
+ * and only jobs of the requested groups. */
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek);
+/* A job's attachments (its stored key-value pairs) are well-formed and sorted by key. */
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply);
+
+/* ---- correcting damaged values --------------------------------------------------------------- */
+
+/* One damaged record must not fail a call that also returns healthy ones. These functions therefore
+ * force the fields of a reply into their valid ranges, and leave the store unchanged. For example,
+ * a negative count becomes 0, and "?" replaces each invalid byte of a name. Those that return an
+ * int return 0 or JOBQ_ENOMEM. */
 
 /* Sanitizes `job` and the jobs that follow it in `batch`. A job whose state is invalid gets
  * `fallback_state`. */
 int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallback_state);
+/* Sanitizes a list of the registered workers. */
 int jobq__reply_sanitize_workers(jobq_batch *batch);
+/* Sanitizes the jobs that a peek has read. */
 int jobq__reply_sanitize_peek(jobq_peek *peek);
+/* Sanitizes the entries of a queue's event log, the journal. */
 void jobq__reply_sanitize_journal(jobq_kv_read *read);
+/* Sanitizes the numbers of jobs in each state. */
 void jobq__reply_sanitize_counts(jobq_counts *counts);
+/* Sanitizes the metrics for the dashboard. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range);
+/* Sanitizes the operator's instructions to workers: the restart counter and the ends of pauses. */
 void jobq__reply_sanitize_control(jobq_control *control);
 /* Limits a time to the years 1970 to 9999, which every language can represent. */
 void jobq__reply_sanitize_time(int64_t *ms);

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state that the files erase*.c share during an erasure, which deletes one person's jobs in all
- * states, with the data derived from them. A job "matches" if it fits the operator's filter, such
- * as the tag user:42.
+ * The state that the files erase*.c share during an erasure, which deletes one person's jobs and
+ * the data derived from them, for example after a GDPR request. A job "matches" if it fits the
+ * operator's filter, such as the tag user:42.
  *
- * A flow is a chain, batch or graph of jobs, its "members". An "embedded" job is stored in the
- * payload of another, as the rest of a Laravel chain is. Only the "eraser", a set of callbacks from
- * the framework's adapter, can list embedded jobs.
+ * An erasure first collects sets of job ids: the jobs to erase, and those that must be kept because
+ * deleting them would harm other work. It then deletes the former and reports the latter.
+ *
+ * One such pass over the store is a "round". If workers are running, a second round removes what
+ * they have stored meanwhile.
  */
 #ifndef JOBQ_API_ADMIN_ERASURE_H
 #define JOBQ_API_ADMIN_ERASURE_H
@@ -15,41 +17,61 @@
 #include "api/admin/id_set.h"
 #include "core/queue.h"
 
-/* Why a job stays, whether or not it matches. */
+/* Why an erasure keeps a job. */
 typedef enum {
-    JOBQ__KEPT_NEEDS_ERASER,    /* its eraser is unavailable or has failed */
-    JOBQ__KEPT_EMBEDS_OTHERS,   /* it matches, but its payload has later jobs that do not */
-    JOBQ__KEPT_EMBEDS_MATCH,    /* it is someone else's, but its payload has a matching job */
-    JOBQ__KEPT_SHARES_CHORD,    /* other people's jobs still need its Celery chord */
-    JOBQ__KEPT_HAS_UNDOS,       /* its effects may still have to be compensated */
+    /* A job's payload can embed later jobs, as the first job of a Laravel chain does. Only the
+     * "eraser", a set of callbacks from the framework's adapter, can list those. */
+    JOBQ__KEPT_NEEDS_ERASER,  /* the eraser is unavailable or has failed */
+    JOBQ__KEPT_EMBEDS_OTHERS, /* it matches, but its payload has later jobs that do not */
+    JOBQ__KEPT_EMBEDS_MATCH,  /* it is someone else's, but its payload has a matching job */
+
+    /* Other people's jobs still need its Celery chord. */
+    JOBQ__KEPT_SHARES_CHORD,
+
+    /* An "undo" reverses part of a job's work, as a refund does, and needs the job's data. */
+    JOBQ__KEPT_HAS_UNDOS,       /* its undos may still have to run */
     JOBQ__KEPT_NEEDED_BY_UNDOS, /* it is related to such a job as a parent or child */
-    JOBQ__KEPT_REASONS
+
+    JOBQ__KEPT_REASONS /* the number of reasons */
 } jobq__kept_reason;
 
 typedef struct {
-    jobq__action_run *run;
+    jobq__action_run *run; /* the operator's request, which also receives the report */
     jobq__store *store;
     jobq__selection selection; /* the parsed filter */
-    jobq__id_set matched;      /* the matching jobs, including those in the history of done jobs */
-    /* The ids that their child jobs, callbacks and chords would have. Not all of these exist. */
+
+    /* ---- collected over all rounds ---- */
+
+    jobq__id_set matched; /* the matching jobs, including those in the history of done jobs */
+    /* The child jobs, callbacks and chords of the erased jobs, which are erased with them. Some of
+     * these ids may belong to no existing job. */
     jobq__id_set derived;
-    /* Not ids, but the names of the arguments whose value is the search text, such as "email". */
+    /* Names, not ids. If a search for an address has matched the argument "email", this has
+     * "email". A related job with another value for it is then known to be someone else's. */
     jobq__id_set argument_names;
-    /* The embedded jobs and chords of dead matching jobs. The framework's records of them may
-     * contain the dead job's error. */
+    /* When a task fails, Celery also stores its error as the result of the rest of its chain and of
+     * its chord. These are the ids of such results, which are erased with the failed task. */
     jobq__id_set error_copies;
 
-    /* An erasure makes up to two passes ("rounds") over the store. These belong to the latest: */
-    jobq__id_set kept[JOBQ__KEPT_REASONS];
-    jobq__id_set undecided;  /* jobs that do not match, but may hold the person's data */
+    /* ---- reset before each round ---- */
+
+    jobq__id_set kept[JOBQ__KEPT_REASONS]; /* the jobs that must stay, by reason */
+    /* Jobs that do not match, but were pushed by one that does, and so may hold the person's data.
+     * They are only reported, for the operator to decide. */
+    jobq__id_set undecided;
     bool keeps_selected_job; /* a job that would have been deleted is in `kept` */
     char eraser_problem[JOBQ_SKIP_REASON_SIZE]; /* the eraser's error message, or "" */
     jobq_batch queues;                          /* the list of the store's queues */
-    jobq__id_set in_flows;               /* the jobs whose payload or result in a flow matches */
-    jobq__id_set changed_flows;          /* the flows that have an erased member */
-    struct jobq__erased_member *members; /* private to erase_flows.c */
-    struct jobq__examined_flow *flows;   /* private to erase_flows.c */
-    struct jobq__job_with_undos *with_undos; /* private to erase_undos.c */
+
+    /* A flow is a chain, batch or graph of jobs, its "members". It stores payloads and results
+     * outside the queues, so it is searched separately. */
+    jobq__id_set in_flows;      /* the members that this search has matched */
+    jobq__id_set changed_flows; /* the flows that have an erased member */
+
+    /* Linked lists, each private to one file. */
+    struct jobq__erased_member *members;     /* erase_flows.c */
+    struct jobq__examined_flow *flows;       /* erase_flows.c */
+    struct jobq__job_with_undos *with_undos; /* erase_undos.c */
     jobq__arena arena;                       /* the memory of these three lists */
 } jobq__erasure;
 

@@ -3,17 +3,18 @@
  * Implements "jobqueue retry": retries dead jobs and ends the delay of delayed ones. Whether the
  * jobs are given by id or by filter, the steps are:
  *
- * 1. Collect them as "candidates", and refuse those that would not run anyway (retry_check.h).
- * 2. Sort them by the order of their pushes, because a worker may start the first job of an ordered
- *    group before the next one has been retried.
+ * 1. Collect them as "candidates". The checker (retry_check.h) refuses those that would not run
+ *    anyway, such as the jobs of a cancelled batch.
+ * 2. Sort them by the order of their pushes. The jobs of a "group", such as one customer's, may
+ *    have to run in that order, and a worker can start each job as soon as it is retried.
  * 3. Pass them to the store in batches. Each job is changed atomically, so an interrupted call can
  *    safely be repeated.
  *
- * The id of a flow (a chain, batch or graph) stands for its dead jobs. A retry by filter may have a
- * time budget, after which it returns a cursor for the next call (action_run.h).
+ * The first two sections implement these steps. The others are the entry points: by id, for a
+ * single job, and by filter.
  *
- * Two kinds of jobs need extra work in step 3: child jobs, which another job has started and waits
- * for (refuse_if_ancestor_is_dead), and jobs that restart with --fresh (retry_keeping_undos).
+ * The "action" (jobq_action) is the operator's request. It also receives the report: how many jobs
+ * were retried (`affected`), how many were skipped, and why.
  */
 #include "api/admin/retry.h"
 
@@ -30,7 +31,8 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Jobs without a group have no order to keep, so no more than this are sorted at a time. */
+/* A retry by filter holds at most this many jobs without a group in memory. They need not run in
+ * order, so they can be retried before the rest has been read. */
 enum { MAX_UNGROUPED = 50000 };
 
 typedef struct {
@@ -38,19 +40,20 @@ typedef struct {
     const char *id;
     const char *required_ancestor; /* the id of a job whose retry must succeed first, or NULL */
     int *result_out;               /* receives the final `result`; may be NULL */
-    int result; /* 0, or the code with which the check or the store has refused the job */
-    uint8_t state;
-    bool keeps_undos; /* the job needs retry_keeping_undos */
+    int result;       /* 0, or the code with which the check or the store has refused the job */
+    uint8_t state;    /* JOBQ_DEAD or JOBQ_DELAYED */
+    bool keeps_undos; /* a special case of --fresh; see retry_keeping_undos */
 } candidate;
 
 typedef struct {
     jobq__buf items; /* an array of candidate */
     size_t count;
-    jobq__arena ids;
+    jobq__arena ids; /* owns the candidates' strings */
 } candidate_list;
 
+/* The state that all kinds of retry share. */
 typedef struct {
-    jobq__action_run *run;
+    jobq__action_run *run; /* the action and the queue handle */
     jobq__retry_checker checker;
     int64_t conflicts; /* jobs that were skipped because of their unique key */
     /* Only for a single job; otherwise zero: */
@@ -93,6 +96,8 @@ static int make_checked_candidate(retry_state *retrier, const jobq_info *job, ca
         return 0;
     }
     out->keeps_undos = retrier->checker.keeps_undos;
+    /* See refuse_if_ancestor_is_dead. A dry run leaves every ancestor dead, so it omits that
+     * test. */
     if (*retrier->checker.ancestor_with_unique_key &&
         !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
         out->required_ancestor = retrier->checker.ancestor_with_unique_key;
@@ -137,6 +142,8 @@ static void clear_candidates(candidate_list *list)
     *list = (candidate_list){0};
 }
 
+/* ---- passing candidates to the store --------------------------------------------------------- */
+
 /* Adds the reason for job->result to the action's report, and counts the conflicts of unique
  * keys. */
 static void report_store_refusal(retry_state *retrier, const candidate *job)
@@ -166,10 +173,10 @@ static bool is_refusal(int result)
     return result < 0 && result != JOBQ_ENOTFOUND;
 }
 
-/* A child job runs only while its parent waits for it. Suppose that both are dead, and this command
- * retries both. The store may still refuse the parent, or a further ancestor, because another job
- * has taken its unique key. The child must then be refused too. The ancestor was pushed earlier, so
- * its retry has already been attempted. */
+/* A child job is started by another job, its parent, and runs only while the parent waits for it.
+ * Suppose that both are dead, and this command retries both. The store may still refuse the parent,
+ * or a further ancestor, because another job has taken its unique key. The child must then be
+ * refused too. The ancestor was pushed earlier, so its retry has already been attempted. */
 static int refuse_if_ancestor_is_dead(retry_state *retrier, candidate *job)
 {
     char message[JOBQ_SKIP_REASON_SIZE];
@@ -202,10 +209,12 @@ static size_t next_batch_size(const candidate *jobs, size_t count)
     return n;
 }
 
-/* A fresh retry discards the saved results of a job's steps, so that its handler starts over. The
- * store would also delete the records of the "undos", the functions that reverse those steps, which
- * must survive. This function therefore discards the steps of the one job in `update` itself, and
- * then makes an ordinary retry. A dry run first ensures that the store will accept the job. */
+/* A handler can save the results of its "steps", such as a charge, so that a retry skips them.
+ * --fresh discards these results. The store would also delete the records of the steps' "undos",
+ * such as the refund of that charge, which must survive.
+ *
+ * This function therefore discards the steps of the one job in `update` itself, and then makes an
+ * ordinary retry. A dry run first ensures that the store will accept the job. */
 static int retry_keeping_undos(jobq__store *store, jobq_update_params update)
 {
     jobq_update_params dry_run = update;
@@ -307,7 +316,7 @@ typedef struct {
 
 typedef struct {
     retry_state retrier;
-    unsigned states;
+    unsigned states;       /* a bit mask: dead jobs, delayed jobs or both */
     retry_target *targets; /* sorted by id, and then by their position in the caller's list */
     size_t count;
 } id_retry;
@@ -317,7 +326,7 @@ static int compare_ids(const void *a, const void *b)
     return strcmp(((const retry_target *)a)->id, ((const retry_target *)b)->id);
 }
 
-static int compare_targets(const void *left, const void *right)
+static int compare_ids_then_positions(const void *left, const void *right)
 {
     const retry_target *a = left, *b = right;
     const int order = compare_ids(a, b);
@@ -327,7 +336,7 @@ static int compare_targets(const void *left, const void *right)
 
 /* Whether the job's id is among the given ones. The checker asks this about a child job's
  * parent. */
-static bool is_listed(const void *context, const jobq_info *job)
+static bool is_among_targets(const void *context, const jobq_info *job)
 {
     const id_retry *call = context;
     const retry_target key = {.id = job->record->id.p};
@@ -381,6 +390,7 @@ static int retry_members(void *context, jobq_update_params *page)
     return rc;
 }
 
+/* Handles the id of a flow (a chain, batch or graph), which stands for all its dead jobs. */
 static int retry_flow(id_retry *call, const retry_target *target)
 {
     const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
@@ -396,6 +406,7 @@ static int retry_flow(id_retry *call, const retry_target *target)
     return affected < 0 ? (int)affected : 0;
 }
 
+/* Retries each flow as it is found, and then all individual jobs together. */
 static int retry_targets(id_retry *call)
 {
     jobq_queue *queue = call->retrier.run->queue;
@@ -406,7 +417,7 @@ static int retry_targets(id_retry *call)
      * message for the workers (a deferred push). Turn such messages into jobs first. */
     if (call->states & JOBQ__ONLY_DELAYED)
         rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
-    qsort(call->targets, call->count, sizeof(retry_target), compare_targets);
+    qsort(call->targets, call->count, sizeof(retry_target), compare_ids_then_positions);
     for (const retry_target *target = call->targets;
          target < call->targets + call->count && rc == 0; target++) {
         if (target > call->targets && compare_ids(target, target - 1) == 0)
@@ -429,7 +440,7 @@ static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, un
     jobq__action_run run = {.queue = queue, .action = action};
     jobq__arena arena = {0};
     id_retry call = {
-        .retrier = {.run = &run, .checker = {queue, flags, is_listed, .context = &call}},
+        .retrier = {.run = &run, .checker = {queue, flags, is_among_targets, .context = &call}},
         .states = states,
         .targets = jobq__arena_alloc(&arena, (n + 1) * sizeof(retry_target)),
         .count = n};
@@ -469,6 +480,9 @@ int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, 
                            results);
 }
 
+/* ---- a single job ---------------------------------------------------------------------------- */
+
+/* Tells the checker that the job's parent is not retried along with it. */
 static bool is_never_selected(const void *context, const jobq_info *job)
 {
     (void)context;
@@ -476,6 +490,8 @@ static bool is_never_selected(const void *context, const jobq_info *job)
     return false;
 }
 
+/* Retries a job that the caller has read, optionally with a new payload. A refusal is an error here
+ * (JOBQ_EUNSUPPORTED), because there is no report. */
 int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit edit, unsigned flags)
 {
     jobq_action action = {0};
@@ -515,22 +531,26 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
 
 /* ---- by filter ------------------------------------------------------------------------------- */
 
-/* Jobs with a group must be retried in push order, but the stores do not list them in that order.
- * Only a call that has read all matching jobs can therefore retry them.
+/* A retry by filter may have a time budget. When that is used up, jobq__retry_matches returns a
+ * cursor, and the caller calls it again to continue (action_run.h).
  *
- * Suppose that the time budget divides the scan among three calls. Those calls retry only the jobs
- * without a group. From the fourth on, each call reads all matches regardless of the budget, sorts
- * the jobs with a group, and continues after the last one that the previous call has handled. */
+ * Jobs with a group must be retried in push order, but the stores do not list them in that order.
+ * Only a call that has read all matching jobs can therefore retry them. Usually the first call does
+ * so.
+ *
+ * Suppose instead that the budget divides the first scan among three calls. Those calls retry only
+ * the jobs without a group. From the fourth on, each call reads all matches regardless of the
+ * budget, sorts the jobs with a group, and continues after the last one that was handled. */
 enum {
-    PHASE_SCANNING,             /* the first scan */
-    PHASE_SCANNING_PAST_GROUPS, /* the same, once it has passed over a job with a group */
-    PHASE_GROUPS                /* each call reads all matches, and retries those with a group */
+    PHASE_SCANNING,                /* the first scan */
+    PHASE_SCANNING_GROUPS_PENDING, /* the same, but PHASE_GROUPS must follow */
+    PHASE_GROUPS                   /* retrying the jobs with a group */
 };
 
 typedef struct {
     retry_state retrier;
     candidate_list grouped, ungrouped;
-    int64_t phase;
+    int64_t phase;                           /* PHASE_* */
     char scan_cursor[JOBQ_SCAN_CURSOR_SIZE]; /* of the first scan; "" at its start and end */
     /* In PHASE_GROUPS, the sort key of the last job that was handled: */
     int64_t last_enqueued_at_ms, last_sequence;
@@ -647,9 +667,11 @@ static int continue_first_scan(filter_retry *call)
     if (is_first_call && is_scan_complete)
         return retry_grouped(call);
 
+    /* This call has seen only some of the matches, so it leaves the grouped jobs to
+     * PHASE_GROUPS. */
     if (call->grouped.count > 0)
-        call->phase = PHASE_SCANNING_PAST_GROUPS;
-    if (is_scan_complete && call->phase == PHASE_SCANNING_PAST_GROUPS) {
+        call->phase = PHASE_SCANNING_GROUPS_PENDING;
+    if (is_scan_complete && call->phase == PHASE_SCANNING_GROUPS_PENDING) {
         call->phase = PHASE_GROUPS;
         return 1;
     }

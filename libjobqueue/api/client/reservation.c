@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations on a manual reservation, which is a job from jobq_queue_reserve (reserve.c). The
+ * The operations on a manual reservation: a job that the application has taken with
+ * jobq_queue_reserve (reserve.c) to run it in a loop of its own, without jobqueue's worker. The
  * public jobq_job_* functions call them through `reservation_ops`, near the end of this file.
  *
- * In the store, a lease belongs to a worker, so each reservation registers a worker record of its
- * own. Renewing that record extends the job's lease.
+ * The job stays reserved for a limited time, its lease. In the store, a lease belongs to a worker,
+ * so each reservation registers a worker record of its own, and renews that record.
+ *
+ * res->worker_id is the id of that record while the application has the job, and "" before and
+ * after. reserve.c also ends jobs that it never hands to the application, so the functions that it
+ * shares take the id as the parameter `worker`.
  *
  * An attempt ends in three stages (settle_reservation):
  *
  * 1. The caller reports an "outcome", such as failed.
- * 2. The retry policy turns it into a "disposition", such as a retry in 10 s. That decision is
- *    reviewed if the job has "undos", functions that must compensate its work as in a saga.
+ * 2. The retry policy turns it into a "disposition", such as a retry in 10 s.
  * 3. A "settlement" writes the disposition to the store.
  */
 #include "api/client/reservation.h"
@@ -33,6 +37,11 @@ static jobq__reservation *reservation_of(const jobq_job *job)
     return (jobq__reservation *)(void *)job;
 }
 
+/* ---- store calls ----------------------------------------------------------------------------- */
+
+/* Creates or renews a worker record, and lists `running_job` (may be NULL) as started.
+ * jobq__count_if_failed only updates the handle's error counters, and returns the code
+ * unchanged. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job)
 {
@@ -44,6 +53,8 @@ int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease
     return jobq__count_if_failed(queue, jobq__store_renew(queue->store, &renewal));
 }
 
+/* Sends one settlement. Returns the result of the call; the store's answer for the job is in
+ * settlement->result. An exchange can also fetch jobs, but this one asks for none. */
 int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
 {
     jobq_exchange exchange = {.worker = jobq__slice_text(worker),
@@ -54,6 +65,8 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
 
     return jobq__store_exchange(res->queue->store, &exchange);
 }
+
+/* ---- metrics --------------------------------------------------------------------------------- */
 
 /* Adds the finished attempt to the metrics that are kept in the store. */
 static void record_metrics(jobq__reservation *res, jobq_outcome outcome,
@@ -117,11 +130,15 @@ static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
+/* ---- ending an attempt ----------------------------------------------------------------------- */
+
 /* Stage 2: applies the retry policy. `delay_ms` is the delay that the caller asks for, or -1. */
 void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int64_t delay_ms,
                               jobq__disposition *out)
 {
     const jobq_job *job = &res->job;
+    /* A step is a part of a handler whose result is saved. A revision is a new payload or new
+     * options that the handler has set for its retry. */
     const jobq__attempt_end end = {.outcome = outcome,
                                    .delay_ms = delay_ms,
                                    .cancelled = res->cancel_request != JOBQ_CANCEL_NONE,
@@ -133,7 +150,8 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
                        jobq__rng_unit(), out);
 }
 
-/* Stage 2: if the job would end with undos that have not run, this may change its outcome and
+/* Stage 2, continued. A handler can register "undos" that reverse its work, such as the refund of a
+ * charge. If the job would end with undos that have not run, this may change its outcome and
  * disposition, for example to a retry that runs them. Returns 0 or a store error. */
 int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
                                    jobq_outcome *outcome, jobq__disposition *disposition)
@@ -196,6 +214,8 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         out->error = jobq__slice(NULL, 0);
 }
 
+/* If the store's answer `result` is an error code, sets a message for it and returns it. Otherwise
+ * returns 0. */
 int jobq__reservation_error(const jobq_job *job, int result)
 {
     if (result == JOBQ_ELEASE)
@@ -227,6 +247,8 @@ static int handle_settle_reply(jobq__reservation *res, int call_rc, int settleme
     }
     if (call_rc == 0)
         return jobq__reservation_error(job, settlement_rc);
+
+    /* The call has failed. Keep its error, but attach the id of the job. */
     res->reply_lost = res->reply_lost || jobq__queue_error_is_ambiguous(call_rc);
     jobq__error_save(&error);
     memcpy(error.subject, job->id, strlen(job->id) + 1);
@@ -251,7 +273,7 @@ static int store_settlement(jobq__reservation *res, jobq_settlement *settlement,
         rc = jobq__reservation_send(res, res->worker_id, settlement);
     }
 
-    *was_already_done = res->done_elsewhere && rc == 0 && settlement->result == JOBQ_ELEASE;
+    *was_already_done = res->may_be_done && rc == 0 && settlement->result == JOBQ_ELEASE;
     if (!*was_already_done)
         rc = handle_settle_reply(res, rc, settlement->result);
     jobq__count_if_failed(res->queue, rc);
@@ -338,6 +360,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     return 0;
 }
 
+/* ---- keeping the lease ----------------------------------------------------------------------- */
+
 static bool is_reservation_lost(const jobq_job *job)
 {
     return reservation_of(job)->lease_lost ||
@@ -382,6 +406,8 @@ static int keep_reservation_alive(jobq_job *job)
                                           res->lease_ms, &res->heartbeat);
 }
 
+/* ---- cancellation and cleanup ---------------------------------------------------------------- */
+
 enum { CANCEL_POLL_MS = 800 };
 
 /* Checks for a cancel request or a lost lease, at a limited rate. Store errors are ignored. */
@@ -401,6 +427,7 @@ static void poll_cancellation(jobq__reservation *res)
                                                   jobq__slice_text(res->worker_id), batch)) < 0)
         return;
 
+    /* If the job is no longer among the worker's reserved jobs, its lease was lost. */
     for (record = batch->first; record; record = record->next)
         if (jobq__token_equal(record->token, res->job.token))
             break;
@@ -470,8 +497,10 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
 
     jobq__count_if_failed(res->queue, access->result);
     res->lease_lost = res->lease_lost || access->result == JOBQ_ELEASE;
-    res->done_elsewhere = res->done_elsewhere || (for_done && access->result == 0);
+    res->may_be_done = res->may_be_done || (for_done && access->result == 0);
 }
+
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 static const jobq__job_ops reservation_ops = {
     .settle = settle_reservation,

@@ -36,8 +36,8 @@ typedef struct {
 
     /* The store answers "lease lost" to an outcome for a job that has already ended. In these two
      * cases, the caller itself may have ended it: */
-    bool reply_lost;     /* an outcome was sent before, but no reply arrived */
-    bool done_elsewhere; /* the caller may have completed the job in its own transaction */
+    bool reply_lost;  /* an outcome was sent before, but no reply arrived */
+    bool may_be_done; /* the caller may have completed the job in its own transaction */
 
     jobq__buf error, result, scratch; /* for encoding what is stored with the outcome */
     int64_t fork_generation;          /* tells the reserving process from its forks (util/fork.h) */

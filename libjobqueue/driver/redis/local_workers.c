@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers, in process memory, the workers that use this store handle, their leases, and the
- * queues that they have reserved jobs from. Lease renewals and maintenance visit these queues.
+ * Remembers, in process memory, the workers that use this store handle and the queues that they
+ * have reserved jobs from.
+ *
+ * A worker keeps its jobs only while it renews its lease, and in Redis it has a separate lease in
+ * each queue. Renewals and maintenance must therefore know which queues to visit. Redis has a list
+ * of them for each worker. The "tracked" queues here are a copy, which saves reading that list
+ * every time.
  */
 #include <string.h>
 
@@ -30,6 +35,7 @@ rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool creat
     return worker;
 }
 
+/* Adds a copy of the name to the tracked queues, unless it is there already. */
 static int track_queue(rds_local_workers *local, jobq_slice queue)
 {
     rds_names *queues = &local->queues;
@@ -68,9 +74,12 @@ void jobq__redis_untrack_queue(rds_store *store, size_t index)
     jobq__free((void *)local->queues.names[index].p);
     local->queues.names[index] = local->queues.names[--local->queues.count];
 
-    /* These fields let reservations and renewals skip updating the list of queues, here and on
-     * the server. They are no longer valid. */
+    /* While this flag is set, a fetch from the same queues as the last time assumes that they are
+     * all tracked. The next fetch must track its queues again. */
     store->direct.is_chosen = false;
+
+    /* The copy may now differ from a worker's list in Redis. Make each worker read that list again
+     * (knows_all_queues) and write it again (stored_queue_count). */
     for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++) {
         local->workers[i].knows_all_queues = false;
         local->workers[i].stored_queue_count = 0;

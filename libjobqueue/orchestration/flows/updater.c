@@ -13,8 +13,11 @@
 #include "util/clock.h"
 #include "util/str.h"
 
-/* How long a round may spend on extra store calls. The worker fetches no jobs meanwhile. */
+/* Some tasks need store calls outside the transaction, such as one to cancel each member. A round
+ * may spend only this long on them, because the worker fetches no jobs meanwhile. */
 enum { SLOW_WORK_MS = 50 };
+
+/* ---- the round's flows, events and time limit ------------------------------------------------ */
 
 /* Returns the round's entry for a flow, or NULL for an invalid id or after an error. The first call
  * adds an empty entry and requests the flow's records, so that all flows are read together. */
@@ -56,9 +59,12 @@ static void push_encoded_job(jobq__txn *txn, jobq_slice encoded)
         jobq__txn_push(txn, &push);
 }
 
-/* A transaction covers one queue, so an event for another queue is forwarded through the outbox.
- * For this queue, only the events that push or cancel jobs are executed here. advance.c applies
- * the events that change a summary. */
+/* Delivers an event to the queue event->to. For example, a chain's job has ended in the queue
+ * "video", and the next one must be pushed to "mail". A transaction covers only one queue, so that
+ * event goes into the outbox, whose contents are sent after the commit.
+ *
+ * An event for this queue is executed here if it pushes or cancels jobs. advance.c applies the
+ * other events, which change a summary. */
 void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_event *event)
 {
     jobq__txn *txn = updater->txn;
@@ -74,7 +80,8 @@ void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_eve
     }
 }
 
-/* Whether the round may make another store call. SLOW_WORK_MS counts from the first question. */
+/* Whether time remains for another store call outside the transaction. The round's first call of
+ * this function starts the SLOW_WORK_MS. */
 bool jobq__updater_has_time(jobq__flow_updater *updater)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -86,6 +93,7 @@ bool jobq__updater_has_time(jobq__flow_updater *updater)
 
 /* ---- adding tasks ---------------------------------------------------------------------------- */
 
+/* Appends a task to the list that this round runs after its events. */
 void jobq__task_add(jobq__flow_updater *updater, jobq__task task)
 {
     jobq__task *copy = jobq__txn_alloc(updater->txn, sizeof(*copy));
@@ -112,6 +120,12 @@ void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64
 
 /* ---- callbacks and stopping ------------------------------------------------------------------ */
 
+/* A flow can finish only when it is "sealed", which means that no more members will be added. Three
+ * functions end a flow early: jobq__flow_stop does the work, and jobq__flow_withdraw and
+ * jobq__flow_abandon call it for two particular reasons.
+ *
+ * A flow has a "parent" if a job has started the members as its child jobs, and waits for them. */
+
 /* Adds the task that pushes a callback such as `then` or `catch`, at most once per flow. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                  jobq_flow_callback_kind which)
@@ -126,6 +140,7 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
     if (flow->withholds_callbacks) /* the flow's data was erased, so the callback never runs */
         return;
     summary->open_callbacks++;
+    /* Callbacks are stored like members, under indexes above those of all members. */
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_CALLBACK,
                                          .flow = flow,
                                          .index = JOBQ__FIRST_CALLBACK_INDEX + which});
@@ -136,8 +151,8 @@ void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_
 {
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
-    /* If a job (the parent) has started the flow, that job may never run again. The flow must still
-     * finish, so it expects no more members (is_sealed) and no retries of dead ones. */
+    /* The parent may never run again, but the flow must still finish. It therefore stops waiting
+     * for the parent to add members, and for dead members to be retried. */
     if (flow->summary.parent.p)
         flow->summary.is_sealed = true;
     flow->summary.dead_to_retry = 0;
@@ -155,8 +170,8 @@ void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Stops a flow whose producer has died or given up after storing only some of the members. A sealed
- * flow has all its members, and needs its producer no more. */
+/* Stops a flow whose producer has died or given up after storing only some of the members, as can
+ * happen because a large flow is stored in several chunks. */
 void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     if (flow->summary.is_sealed)
@@ -183,7 +198,8 @@ void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_fl
                  (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);
 }
 
-/* A node is the record that holds a member's or callback's job until that job is pushed. */
+/* Reports a damaged node, the record that holds a member's or callback's job until that job is
+ * pushed. Such a member cannot run, so the flow's `catch` callback is triggered. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index)
 {

@@ -19,11 +19,8 @@
  * and admits one job. If no worker wants a job yet, acme enters the index of "runnable" groups,
  * which is sorted by whose turn is next.
  *
- * A job name, tag or argument can have a limit too, and is then called a "selector". If the name
- * Export has one, acme's blocked exports move from its "base lane" to a lane of their own, so that
- * they do not hold up its other jobs. The export lanes of all groups are in another index, a "wait
- * list", which is read only while the limit of Export has room. A lane's name is its group with the
- * selectors as a suffix. The field `group` of a journal entry holds such a name.
+ * Start reading at jobq__limits_run, at the end. The sections before it handle changed limits,
+ * loading (step 1), damaged records and the journal (step 2). state.h shows the stored records.
  */
 #include "orchestration/limits/admission.h"
 
@@ -35,21 +32,37 @@
 #include "orchestration/limits/state.h"
 #include "util/error.h"
 
+/* Limits that cut across groups (lanes.h).
+ *
+ * Suppose that only one job named Export may run at a time, whatever its group. A job name, tag or
+ * argument with such a limit is a "selector".
+ *
+ * A blocked export must not hold up acme's other jobs. A group therefore has several waiting lines,
+ * called "lanes". All jobs start in its "base lane", and blocked exports move to another. A lane's
+ * name is the group's name with the selectors as a suffix. The field `group` of a journal entry
+ * holds such a name.
+ *
+ * When an export ends, the round must find the next one. The export lanes of all groups are
+ * therefore in an index of their own, a "wait list". */
+
 enum {
     MAX_NEXT_GROUPS = 250, /* runnable groups read per round, and likewise from all wait lists */
     MAX_REVOKED = 250,     /* admissions revoked per round */
-    SCAN_PAGE = 100        /* groups examined per round after a prefix rule has changed */
+    SCAN_PAGE = 100        /* groups examined per round during a scan of all groups */
 };
 
+/* The working state of one call of jobq__limits_run. */
 typedef struct {
     jobq__txn *txn;
-    jobq__queue_state queue;
+    jobq__queue_state queue;   /* the queue's limits, and how much of them is in use */
     jobq_kv_range next_groups; /* the keys of the first runnable groups */
     jobq_peek_range overtaken; /* admitted jobs that cannot start before more urgent ones */
-    jobq__group_state *groups; /* sorted by name */
+    jobq__group_state *groups; /* those that this round has loaded, sorted by name */
     size_t group_count;
 } admitter;
 
+/* Requests the queue's state and one runnable group per wanted job. Here and below, to prefetch is
+ * to add keys to the transaction's next read, so that they share one round trip. */
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
 {
     const size_t limit = round->demand < MAX_NEXT_GROUPS ? round->demand : MAX_NEXT_GROUPS;
@@ -85,9 +98,11 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* Whether the limit applies to the jobs of a lane. A limit without a subject covers the whole
- * queue. When a job name or tag gets its first limit, no lane has that selector yet, so the result
- * is false. Workers block such jobs when they fetch them. */
+/* Whether the limit applies to the jobs of a lane. The limit is on a selector, on groups, or (if it
+ * has no `subject`) on the whole queue.
+ *
+ * When a job name or tag gets its first limit, no lane has that selector yet, so the result is
+ * false. Workers block such jobs when they fetch them. */
 static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_slice lane)
 {
     if (jobq__rule_has_selector(limit))
@@ -141,7 +156,7 @@ static void start_scan_if_prefix_changed(admitter *self, const jobq__round *roun
         const jobq_slice group = announced_group(&round->entries[i]);
 
         if (group.n > 0 && ((const char *)group.p)[group.n - 1] == '*')
-            self->queue.scan_from = jobq__slice_text("");
+            self->queue.scan_from = jobq__slice_text(""); /* start at the first group */
     }
 }
 
@@ -158,25 +173,26 @@ static jobq_kv_range advance_group_scan(admitter *self)
     page.from = jobq__txn_key(txn, JOBQ__KEY_GROUP, self->queue.scan_from);
     jobq__txn_prefetch_range(txn, &page);
     jobq__txn_fetch(txn);
-    self->queue.scan_from = jobq__slice(NULL, 0);
+    self->queue.scan_from = jobq__slice(NULL, 0); /* the scan ends, unless more groups follow */
     if (page.more && page.count > 0) {
         self->queue.scan_from = jobq__key_group(page.items[page.count - 1].key);
-        jobq__txn_wake_by(txn, txn->now_ms);
+        jobq__txn_wake_by(txn, txn->now_ms); /* requests another round at once */
     }
     return page;
 }
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-/* Whether the list's jobs could be admitted: their selectors have room, and their priority is high
- * enough. */
+/* Whether a wait list's jobs could be admitted: the limits of their selectors allow another job
+ * (they have "room"), and their priority is high enough. */
 static bool is_worth_reading(admitter *self, const jobq__round *round, const jobq__wait_list *list)
 {
     return jobq__condition_holds(&self->queue.lanes, list->condition, round->min_priority);
 }
 
-/* Prefetches the first keys of each wait list that is worth reading. The lists get equal shares of
- * MAX_NEXT_GROUPS. */
+/* Prefetches the first keys of each wait list that is worth reading: about one per job that could
+ * be admitted from it, plus the lookahead (see read_next_groups). No list gets much more than an
+ * equal share of MAX_NEXT_GROUPS. */
 static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_t demand)
 {
     jobq__queue_lanes *lanes = &self->queue.lanes;
@@ -246,6 +262,7 @@ static void list_group_names(const admitter *self, const jobq__round *round,
 
         add_group_of(names, entry->group.p ? entry->group : announced_group(entry));
     }
+    /* Arrivals are the journal entries which say that jobs became blocked. */
     for (size_t i = 0; i < round->arrival_count; i++)
         add_group_of(names, round->arrivals[i].group);
     for (size_t i = 0; i < round->timer_count; i++)
@@ -266,6 +283,7 @@ static void list_group_names(const admitter *self, const jobq__round *round,
         add_group_of(names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
 }
 
+/* Fills self->groups with the stored state of each group that the round needs. */
 static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_range *scanned)
 {
     jobq__buf list = {0};
@@ -313,8 +331,9 @@ static jobq__group_state *find_group(const admitter *self, jobq_slice lane)
  * The round therefore postpones only the "inputs" (timers and journal entries) that need the
  * record, and repairs the indexes. */
 
-/* Marks a postponed journal entry whose retry must update only its group, because the queue's
- * counts already include it. It is stored in `reason`, which such an entry no longer needs. */
+/* A journal entry updates the counts of both the queue and a group. If only the group is
+ * unreadable, the entry is postponed after the queue has counted it. This value in the entry's
+ * `reason`, a field that it no longer needs, keeps the retry from counting it there again. */
 enum { ALREADY_APPLIED_TO_QUEUE = 0xff };
 
 /* Returns the group or lane that a timer or journal entry concerns. The result is "" if it concerns
@@ -382,11 +401,11 @@ static void examine_later(jobq__txn *txn, jobq_slice group)
     jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});
 }
 
-/* Starts a scan of all groups, which writes their missing keys. */
-static void restore_keys_later(admitter *self)
+/* Starts a scan of all groups, during which the following rounds write the missing index keys. */
+static void start_index_rebuild(admitter *self)
 {
     self->queue.has_damaged_index = true;
-    self->queue.scan_from = jobq__slice_text("");
+    self->queue.scan_from = jobq__slice_text(""); /* start at the first group */
     jobq__txn_wake_by(self->txn, self->txn->now_ms);
 }
 
@@ -431,7 +450,7 @@ static void repair_runnable_index(admitter *self)
         is_damaged = true;
     }
     if (is_damaged)
-        restore_keys_later(self);
+        start_index_rebuild(self);
 }
 
 /* Repairs the part of a wait list that was read. */
@@ -446,7 +465,7 @@ static void repair_wait_list(admitter *self, jobq__wait_list *list)
         if (group && group->unreadable)
             examine_later(self->txn, group->name);
         jobq__txn_delete(self->txn, key);
-        restore_keys_later(self);
+        start_index_rebuild(self);
     }
     /* If the whole list was read, assume that it is empty. Saving a group that stays in the list
      * sets has_keys again. */
@@ -462,7 +481,8 @@ static void prefetch_index_keys(jobq__txn *txn, const jobq__group_state *group)
             jobq__txn_prefetch(txn, lane->key);
 }
 
-/* Notes which index keys of the loaded groups are missing, so that saving the groups adds them. */
+/* A group's record says which index keys it has. This clears the references to keys that do not
+ * exist, so that saving the group writes those keys again. */
 static void forget_missing_keys(admitter *self)
 {
     jobq__txn *txn = self->txn;
@@ -473,7 +493,7 @@ static void forget_missing_keys(admitter *self)
         jobq__group_state *group = &self->groups[i];
 
         if (!jobq__txn_get(txn, jobq__runnable_key(txn, group->runnable_turn, group->name)).p)
-            group->runnable_turn = 0;
+            group->runnable_turn = 0; /* not in the runnable index */
         for (jobq__lane *lane = &group->base; lane; lane = lane->next)
             if (lane->key.p && !jobq__txn_get(txn, lane->key).p)
                 lane->key = jobq__slice(NULL, 0);
@@ -482,9 +502,13 @@ static void forget_missing_keys(admitter *self)
 
 /* ---- the journal ----------------------------------------------------------------------------- */
 
-/* Three kinds of entries concern limits. ARRIVAL: jobs became blocked. CHANGE: a job's admission
- * flags changed, for example because it ended. SHORTFALL: the store had fewer blocked jobs than an
- * earlier round told it to admit. */
+/* Three kinds of entries concern limits:
+ *
+ * - ARRIVAL: jobs became blocked.
+ * - CHANGE: a job's "admission flags" (JOBQ_ADMISSION_*), which say how it counts against limits,
+ *   went from old_admission to new_admission. A job that ends loses ADMITTED, for example.
+ * - SHORTFALL: an earlier round told the store to admit 5 jobs, say, but only 3 were left. The
+ *   round has counted all 5 as admitted, so the entry takes 2 back. */
 
 /* Returns the number of jobs whose admission flags the entry changes. */
 static int64_t count_changed_jobs(const jobq_journal_entry *entry)
@@ -509,8 +533,9 @@ static void apply_to_queue(admitter *self, const jobq_journal_entry *entry)
         self->queue.lookahead = JOBQ__MAX_LOOKAHEAD;
 }
 
-/* Updates a group's usage and its blocked jobs from an entry. The jobs of the base lane are counted
- * (`arrived` minus `taken`), whereas other lanes only have the flag has_jobs. */
+/* Updates a group's usage and its blocked jobs from an entry. `arrived` and `taken` are running
+ * totals of the jobs that have entered and left the base lane. Other lanes are not counted, and
+ * only have the flag has_jobs. */
 static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
 {
     const jobq_slice selectors = jobq__lane_suffix(entry->group);
@@ -546,13 +571,14 @@ static void revoke_overtaken_jobs(admitter *self)
         jobq__group_state *group = find_group(self, job->lane);
 
         if (group && jobq__admission_revoke(self->txn, job))
-            jobq__turn_refund(group);
+            jobq__turn_refund(group); /* the job has not run, so it costs the group no turn */
     }
 }
 
-/* Returns the last runnable group that was read, and its turn. Groups that were not read come next,
- * so fairness.c knows the serving order only up to this place. The turn is INT64_MAX if there is no
- * such bound. */
+/* A group's `turn` is a number, and the lowest is served first. If the round has read the runnable
+ * index only up to turn 70, an unread group may have turn 71, so fairness.c knows the order only
+ * that far. This returns the turn and name of the last group that was read, or the turn INT64_MAX
+ * if there is no such bound. */
 static jobq__place last_known_place(const admitter *self)
 {
     const jobq_kv_range *next = &self->next_groups;
@@ -639,11 +665,11 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
 
     set_aside_inputs_of_damaged_records(&self, round);
     if (self.queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
-        examine_later(txn, jobq__slice_text(""));
+        examine_later(txn, /* the whole queue */ jobq__slice_text(""));
     /* Keep the two flags that say which kinds of limits the queue has. The flags for remaining work
      * are recomputed below. */
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
-    if (txn->error || !self.groups)
+    if (txn->error || !self.groups) /* no groups were loaded if the queue is unreadable */
         return;
 
     repair_indexes(&self);

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates, updates, pauses and removes schedules, for API calls and for workers that declare them
- * in their code. Each change takes the claim (lock) of the schedule's queue, so that it cannot
- * interleave with a tick, which is a time at which the schedule pushes its job.
+ * Creates, updates, finds, pauses and removes schedules. A schedule pushes a job at recurring
+ * times, its "ticks". Each change takes the claim (lock) of the schedule's queue, so that it cannot
+ * interleave with a tick.
  *
- * A schedule is stored in the queue of its job, but its name is unique in the whole store. The
- * index, which is the key-value map of an internal queue, therefore maps each name to a "location"
- * that names the queue. No commit spans two queues, so moving a schedule takes five steps:
+ * A schedule is stored in the key-value map of its job's queue, but callers know only its name. A
+ * store-wide index, the map of JOBQ__INDEX_QUEUE, therefore has a "location" for each name, such as
+ * "daily-report is in the queue mail". Every operation uses optimistic concurrency:
  *
- * 1. Set the location to the old queue, the new queue and the new definition.
- * 2. Stop the ticks in the old queue.
- * 3. Store the schedule in the new queue, with the next tick of the old one.
- * 4. Delete the schedule from the old queue.
- * 5. Set the location to the new queue alone.
+ * 1. It reads the location (run_attempts), and calls its try_* function.
+ * 2. That function writes in one or more "steps", each a transaction on one queue (run_step).
+ * 3. Each step first checks the location. If another process has changed it, the step returns
+ *    LOCATION_CHANGED, and the operation starts again.
  *
- * A removal omits steps 2 and 3. Any process that finds an unfinished move completes it. Each step
- * checks that the location is unchanged; if not, the operation starts again (LOCATION_CHANGED).
+ * The file has the helpers for reading and for locations, then the steps, then the protocol for
+ * moving a schedule to another queue, and finally the public operations.
  *
  * A slice is "absent" if its pointer is NULL. jobq__txn_fail makes a transaction fail if it is
  * given a negative code, and ignores other values.
@@ -33,6 +32,7 @@ enum { LOCATION_CHANGED = 100 };
 /* An attempt is repeated only if another process has made progress. */
 enum { MAX_ATTEMPTS = 100 };
 
+/* A schedule's entry in the index. */
 typedef struct {
     jobq_slice queue; /* absent if the schedule does not exist or is being removed */
     /* These are set until a move or removal is complete: */
@@ -45,13 +45,13 @@ typedef struct {
 typedef struct {
     jobq__store *store;
     jobq_slice name;
-    jobq_batch *memory;
-    const jobq__schedule *wanted; /* for store and restore: the new definition */
+    jobq_batch *memory;           /* owns the bytes that the call reads or encodes */
+    const jobq__schedule *wanted; /* the definition to store, or NULL */
     bool paused;                  /* for set_paused: the new state */
     jobq__schedule *found_out;    /* for find: receives the result */
 
-    /* The location as this call last read or wrote it, encoded and decoded: */
-    jobq_slice entry;
+    /* The location as this call last read or wrote it: */
+    jobq_slice encoded_location;
     schedule_location location;
 } change;
 
@@ -117,14 +117,15 @@ static void encode_location(jobq__buf *out, schedule_location location)
     jobq__encode_bytes(out, location.old_queue);
     jobq__encode_bytes(out, location.definition);
     jobq__encode_int(out, location.nonce);
-    jobq__record_seal(out, /* start */ 0);
+    jobq__record_seal(out, /* start */ 0); /* appends a checksum */
 }
 
 static int read_location(change *self)
 {
-    const int rc = read_key(self, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &self->entry);
+    const int rc =
+        read_key(self, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &self->encoded_location);
 
-    if (rc < 0 || decode_location(self->entry, &self->location))
+    if (rc < 0 || decode_location(self->encoded_location, &self->location))
         return rc;
     return jobq__error_set(JOBQ_EPROTO,
                            "cannot find schedule \"%.*s\": its index entry " JOBQ__IS_UNREADABLE
@@ -140,7 +141,7 @@ static int check_location(const change *self)
 
     if (rc < 0)
         return rc;
-    return jobq__slice_equal(entry, self->entry) ? 0 : LOCATION_CHANGED;
+    return jobq__slice_equal(entry, self->encoded_location) ? 0 : LOCATION_CHANGED;
 }
 
 /* The part of a change that happens in one transaction. */
@@ -210,7 +211,7 @@ static int replace_location(change *self, schedule_location location)
     if (rc == 0)
         rc = run_step(self, JOBQ__INDEX_QUEUE, put_location, &new_entry);
     if (rc == 0) {
-        self->entry = new_entry;
+        self->encoded_location = new_entry;
         self->location = location;
     }
     return rc;
@@ -259,6 +260,7 @@ static void set_paused(jobq__txn *txn, const change *self, const void *argument)
         return;
     old_next_ms = schedule.next_ms;
     schedule.is_paused = paused;
+    /* A resumed schedule skips the ticks that fell into its pause. */
     if (!paused && schedule.next_ms <= txn->now_ms)
         restart_timing(txn, &schedule);
     put_with_timer(txn, &schedule, old_next_ms);
@@ -306,6 +308,7 @@ static void put_definition(jobq__txn *txn, const change *self, const void *defin
     put_with_timer(txn, &schedule, old.next_ms);
 }
 
+/* Stores a moving schedule in its new queue, from the definition that its location carries. */
 static void put_moved(jobq__txn *txn, const change *self, const void *argument)
 {
     const jobq_slice *encoded_definition = argument;
@@ -317,7 +320,8 @@ static void put_moved(jobq__txn *txn, const change *self, const void *argument)
         jobq__txn_fail(txn, jobq__schedule_fail_unreadable(self->name));
 }
 
-/* A schedule's field `held` says why it cannot push its job at present. */
+/* Keeps a moving schedule from pushing jobs in its old queue, so that no tick runs in both queues.
+ * The field `held` is the reason why a schedule cannot push at present. */
 static void stop_ticks(jobq__txn *txn, const change *self, const void *unused)
 {
     jobq__schedule schedule;
@@ -351,6 +355,18 @@ static void delete_schedule(jobq__txn *txn, const change *self, const void *unus
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
+
+/* A schedule moves when a new definition gives its job another queue. No commit spans two queues,
+ * so that takes five steps:
+ *
+ * 1. Set the location to the old queue, the new queue and the new definition.
+ * 2. Stop the ticks in the old queue.
+ * 3. Store the schedule in the new queue, with the next tick of the old one.
+ * 4. Delete the schedule from the old queue.
+ * 5. Set the location to the new queue alone.
+ *
+ * A removal omits steps 2 and 3. If the process dies after step 1, the location has all that the
+ * next writer needs to complete the move. */
 
 /* Completes the move or removal that the location describes. Any process may do so, because each
  * step can be repeated. Returns LOCATION_CHANGED if another process was faster. */
@@ -398,7 +414,7 @@ static int move_or_remove(change *self, bool *existed_out)
     return rc == LOCATION_CHANGED ? 0 : rc; /* another process has finished the move */
 }
 
-/* ---- operations ------------------------------------------------------------------------------ */
+/* ---- repeating an operation ------------------------------------------------------------------ */
 
 /* Calls `attempt` with the current location, and again while it returns LOCATION_CHANGED. An
  * attempt to write first completes a move that is in progress or was interrupted. */
@@ -420,6 +436,7 @@ static int run_attempts(change *self, int (*attempt)(change *self), bool writes)
                                   (int)self->name.n, (const char *)self->name.p);
 }
 
+/* Runs an operation that writes, with temporary memory. */
 static int run_change(change self, int (*attempt)(change *self))
 {
     jobq_batch memory = {0};
@@ -430,6 +447,8 @@ static int run_change(change self, int (*attempt)(change *self))
     jobq__batch_free(&memory);
     return rc;
 }
+
+/* ---- finding, removing and pausing ----------------------------------------------------------- */
 
 static int try_find(change *self)
 {
@@ -516,12 +535,18 @@ int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
     return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
 }
 
-/* Whether to store a schedule again although its definition is unchanged, which clears `held`:
+/* ---- creating and updating ------------------------------------------------------------------- */
+
+/* A definition comes from an API call, or from a worker that "declares" the schedule, which means
+ * that it has the schedule in its code. Workers list their declarations in the store. */
+
+/* Whether the schedule's ticks are held back for a reason that storing it again removes. It is then
+ * stored even if its definition is unchanged.
  *
  * - NOT_DECLARED: a tick waits for a worker that declares the schedule. The caller is such a
  *   worker, and may exit before the tick's next regular retry.
- * - MOVING: a move has stopped the ticks (step 2), but a failover of the store has lost step 1, so
- *   no process would finish the move. */
+ * - MOVING: a move has stopped the ticks, but a failover of the store has lost the location that
+ *   describes the move, so no process would finish it. */
 static bool must_restart_ticks(const jobq__schedule *stored)
 {
     return stored->held == JOBQ__HELD_NOT_DECLARED || stored->held == JOBQ__HELD_MOVING;
@@ -547,6 +572,8 @@ static int store_in_place(change *self)
     return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
 }
 
+/* Stores self->wanted. The schedule is in the right queue already, or is new, or must move. Returns
+ * a jobq_schedule_change, LOCATION_CHANGED or an error code. */
 static int try_store(change *self)
 {
     const jobq_slice queue = self->wanted->job.queue;
@@ -555,6 +582,8 @@ static int try_store(change *self)
 
     if (jobq__slice_equal(self->location.queue, queue))
         return store_in_place(self);
+
+    /* The index also lists the queues that have schedules. */
     rc = jobq__index_add_queue(self->store, JOBQ__KEY_SCHEDULE, queue);
     if (rc < 0)
         return rc;
@@ -573,6 +602,11 @@ int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
 {
     return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
 }
+
+/* ---- restoring a declared schedule ----------------------------------------------------------- */
+
+/* A running worker restores its schedules in case they were removed or overwritten since it stored
+ * them. */
 
 /* Returns 1 if a live worker declares this definition, 0 or an error code. */
 static int has_declaring_worker(change *self, const jobq__schedule *schedule)

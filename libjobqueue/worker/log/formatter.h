@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logger internals. logger.c selects and routes messages; text.c and json.c format them. The
- * interface for other modules is in logger.h.
+ * The internals of the log of a worker. logger.c decides what to log and where. A formatter, either
+ * text.c or json.c, builds each message in logger->line, and logger.c writes it out. The interface
+ * for other modules is in logger.h.
  */
 #ifndef JOBQ_WORKER_LOG_FORMATTER_H
 #define JOBQ_WORKER_LOG_FORMATTER_H
@@ -13,72 +14,95 @@
  * switches from the first to the second at high rates. */
 enum { JOBQ__LOG_AUTO, JOBQ__LOG_JOBS, JOBQ__LOG_SUMMARY, JOBQ__LOG_JSON, JOBQ__LOG_QUIET };
 
-/* A finished attempt. `disposition` is what the retry policy decided. `status` is 0 if the store
- * recorded that, and otherwise the error code. */
+/* ---- formatters ------------------------------------------------------------------------------ */
+
+/* What a formatter is told about a finished attempt of a job. */
 typedef struct {
-    const char *verb, *event;       /* labels for text and JSON output */
-    const jobq__delivery *delivery; /* the job */
-    jobq_outcome outcome;
-    const jobq__disposition *disposition;
-    int64_t duration_ms; /* -1 = never ran */
-    const jobq__job_error *job_error;
-    int status;
+    const char *verb, *event;             /* such as "Timed out" for text, "timed_out" for JSON */
+    const jobq__delivery *delivery;       /* the job */
+    jobq_outcome outcome;                 /* how the attempt ended */
+    const jobq__disposition *disposition; /* what follows, such as a retry in 10 s */
+    int64_t duration_ms;                  /* -1 = never ran */
+    const jobq__job_error *job_error;     /* may be NULL */
+    int status;      /* 0 if the store has recorded the outcome, otherwise an error code */
     bool with_trace; /* include the location and stack trace of `job_error` */
 } jobq__log_attempt;
 
 /* Each function appends a message to logger->line, without a final newline. */
 typedef struct {
+    /* The worker starts. */
     void (*starting)(jobq__logger *logger);
+    /* A job has started. */
     void (*processing)(jobq__logger *logger, const jobq__delivery *delivery);
+    /* An attempt has ended. */
     void (*ended)(jobq__logger *logger, const jobq__log_attempt *end);
+    /* Any other message. */
     void (*info)(jobq__logger *logger, const char *text);
+    /* A queue was paused or resumed. */
     void (*paused)(jobq__logger *logger, bool paused, jobq_slice queue);
+    /* The worker exits with the exit code `code`. */
     void (*stopping)(jobq__logger *logger, const char *reason, int64_t jobs_run, int code);
 } jobq__log_formatter;
 
 extern const jobq__log_formatter jobq__log_formatter_text, jobq__log_formatter_json;
 
+/* ---- the logger's state ---------------------------------------------------------------------- */
+
 struct jobq__logger {
     const jobq_worker *worker;
     int mode; /* JOBQ__LOG_* */
     const jobq__log_formatter *formatter;
-    /* The destinations of the worker's log, of stderr, and of the children's stdout. */
+
+    /* The buffered destinations of the worker's log, of stderr, and of what the child processes,
+     * which run the handlers, print to stdout. */
     jobq__output out, err, children;
-    /* Write through these instead of `err` and `children`. If two destinations are the same file,
-     * as after 2>&1, they share one of the buffers above, so that their lines are not mixed. */
+    /* Write through these pointers, which normally point to `err` and `children`. If two
+     * destinations are the same file, they must share a buffer, or their lines would be mixed.
+     * After 2>&1, for example, err_writer points to `out`. */
     jobq__output *err_writer, *children_writer;
+
     /* The process that logs the jobs (the dispatcher) sends its lines to its parent (the master).
      * While it does, `relayed` is set and `out` and `err` are pipes. The original outputs are saved
      * here, and are used again if the master dies. */
     jobq__output direct_out, direct_err;
     bool relayed;
+
     jobq__buf line; /* the message being formatted; empty between messages */
-    /* local time, formatted once a second */
+    /* The local time as text, cached for the second in which it was formatted. */
     int64_t timestamp_second;
     char timestamp[32];
-    /* The current one-second window: its start, the jobs that did not fail, and how many of those
-     * were summarized instead of logged. */
+
+    /* Summaries cover windows of one second. window_jobs counts the jobs that have ended without a
+     * problem in the current window. summarized_* count, by outcome, those of them that got no line
+     * of their own. */
     int64_t window_start_ms, window_jobs, summarized_done, summarized_released,
         summarized_suspended;
-    bool busy; /* the previous window had too many jobs to log each one */
+    bool last_window_was_busy; /* it had too many jobs to log each one */
 };
 
-/* text.c */
-void jobq__text_timestamp(jobq__logger *logger); /* appends a timestamp */
+/* ---- text.c ---------------------------------------------------------------------------------- */
+
+void jobq__text_timestamp(jobq__logger *logger); /* appends the time to logger->line */
 /* Appends at most `max` bytes and replaces control characters with spaces. */
 void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max);
 /* Appends ": CLASS: MESSAGE". Missing parts are omitted, and `job_error` may be NULL. */
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error);
 /* Appends the location and the stack trace, if any, as further lines. */
 void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error);
+/* The lengths in bytes at which names and messages are cut off. */
 enum { JOBQ__LOG_NAME_MAX = 128, JOBQ__LOG_MESSAGE_MAX = 1000 };
 
-/* json.c: wraps a line of a child's output, and formats the report of dropped lines. */
+/* ---- json.c ---------------------------------------------------------------------------------- */
+
+/* Wraps a line that a child process has printed, the `n` bytes at `p`, in a JSON object. */
 void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, const char *p,
                        size_t n);
+/* Appends the notice that `dropped` lines could not be written. This is a callback for output.c. */
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped);
 
-/* logger.c, for output capture */
+/* ---- logger.c -------------------------------------------------------------------------------- */
+
+/* Flushes the buffers of all three destinations. `mono_ms` is the current monotonic time. */
 void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms);
 
 #endif

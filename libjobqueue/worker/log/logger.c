@@ -261,7 +261,8 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
         return false;
     logger->window_jobs++;
     if (logger->mode == JOBQ__LOG_SUMMARY ||
-        (logger->mode == JOBQ__LOG_AUTO && (logger->busy || logger->window_jobs > BUSY_LINES))) {
+        (logger->mode == JOBQ__LOG_AUTO &&
+         (logger->last_window_was_busy || logger->window_jobs > BUSY_LINES))) {
         if (kind == &outcomes[JOBQ_OUTCOME_RELEASED])
             logger->summarized_released++;
         else if (kind == &outcomes[JOBQ_OUTCOME_SUSPENDED])
@@ -321,7 +322,7 @@ static void end_window(jobq__logger *logger, int64_t mono_ms)
     log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized_done, span_ms);
     log_summary(logger, &outcomes[JOBQ_OUTCOME_RELEASED], logger->summarized_released, span_ms);
     log_summary(logger, &outcomes[JOBQ_OUTCOME_SUSPENDED], logger->summarized_suspended, span_ms);
-    logger->busy = logger->window_jobs > BUSY_LINES;
+    logger->last_window_was_busy = logger->window_jobs > BUSY_LINES;
     logger->summarized_done = logger->summarized_released = logger->summarized_suspended = 0;
     logger->window_jobs = 0;
     logger->window_start_ms = mono_ms;
