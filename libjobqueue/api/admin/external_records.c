@@ -16,6 +16,9 @@
  *
  *   FRAMEWORK      for the notice
  *   FRAMEWORK/ID   for a pending id; the value is empty
+ *
+ * `run` is the erasure in progress. jobq__action_skip(run, text) tells the operator that something
+ * was not erased, and why.
  */
 #include "api/admin/external_records.h"
 
@@ -34,6 +37,8 @@ void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser)
     queue->eraser = eraser ? *eraser : (jobq_eraser){0};
 }
 
+/* ---- the notice ------------------------------------------------------------------------------ */
+
 static void write_notice(jobq__txn *txn, void *user_data)
 {
     const jobq_kv *notice = user_data;
@@ -45,16 +50,16 @@ static void write_notice(jobq__txn *txn, void *user_data)
  * job, so it reads first, and takes the lock for a write only if the notice has changed. */
 int jobq__external_records_set_notice(jobq__store *store, const char *framework, const char *notice)
 {
-    jobq_kv item = {0};
+    jobq_kv item = {0}; /* writing it without a value deletes the key */
     jobq_slice stored;
-    jobq__txn txn;
+    jobq__txn txn; /* only for encoding and reading; never committed */
     int rc;
 
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     item.key = jobq__txn_key(&txn, JOBQ__KEY_EXTERNAL_RECORDS, jobq__slice_text(framework));
     if (notice) {
         jobq__encode_text(jobq__txn_encoder(&txn), notice);
-        item.value = jobq__txn_sealed(&txn);
+        item.value = jobq__txn_sealed(&txn); /* the encoded text, with a version and checksum */
     }
     stored = jobq__txn_get(&txn, item.key);
     if (txn.error == 0 && !jobq__slice_equal(stored, item.value)) {
@@ -69,7 +74,7 @@ int jobq__external_records_set_notice(jobq__store *store, const char *framework,
 
 /* Whether an eraser is registered and can apply the filter. Erasers cannot select their records by
  * age, worker or size. */
-static bool can_erase(const jobq__action_run *run)
+static bool has_usable_eraser(const jobq__action_run *run)
 {
     const jobq_filter *filter = &run->selection.filter;
     const bool has_unsupported_condition =
@@ -125,6 +130,7 @@ static int set_pending(jobq__action_run *run, jobq_slice framework, const jobq__
     return rc;
 }
 
+/* Adds the ID of a key FRAMEWORK/ID to the set. */
 static int add_pending_id(void *set, jobq_slice queue, jobq_kv item)
 {
     const char *key = item.key.p, *id = (const char *)memchr(key, '/', item.key.n) + 1;
@@ -160,6 +166,7 @@ static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item
 {
     const erasure_context *erasure = context;
     jobq__action_run *run = erasure->run;
+    /* The name follows the byte JOBQ__KEY_EXTERNAL_RECORDS. */
     const jobq_slice framework = jobq__slice((const char *)item.key.p + 1, item.key.n - 1);
     const bool has_eraser =
         jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework));
@@ -167,9 +174,9 @@ static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item
     const char *notice = jobq__decode_text(&in);
 
     (void)queue;
-    if (!notice) /* a pending id */
+    if (!notice) /* the key is that of a pending id */
         return 0;
-    if (has_eraser && can_erase(run))
+    if (has_eraser && has_usable_eraser(run))
         return 0; /* call_eraser has handled this framework */
 
     if (has_eraser)
@@ -205,28 +212,32 @@ static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
     return rc;
 }
 
+/* Erases the records of the framework whose eraser is registered, and postpones those of every
+ * other framework that has stored a notice. */
 int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *erased_jobs)
 {
-    static const char kind = JOBQ__KEY_EXTERNAL_RECORDS;
-    const int rc = can_erase(run) ? call_eraser(run, erased_jobs) : 0;
+    static const char key_prefix = JOBQ__KEY_EXTERNAL_RECORDS;
+    const int rc = has_usable_eraser(run) ? call_eraser(run, erased_jobs) : 0;
 
     if (rc < 0)
         return rc;
-    return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&kind, 1),
+    return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&key_prefix, 1),
                           postpone_unless_handled, &(erasure_context){run, erased_jobs});
 }
 
 /* ---- jobs marked for an eraser --------------------------------------------------------------- */
 
 /* Some jobs cannot be erased without their framework. A Laravel job, for example, may hold a cache
- * lock, or contain the later jobs of its chain, which only the callback `list_embedded` can decode.
- * The adapter pushes such a job with the framework's name in JOBQ__CONTEXT_ERASER. Returns whether
- * the job names the registered eraser, and that eraser is usable. */
+ * lock, or contain the later jobs of its chain, which only the eraser's callback `list_embedded`
+ * can decode. The adapter marks such a job when it pushes it, by putting the framework's name into
+ * the job's context (its metadata) under JOBQ__CONTEXT_ERASER. */
+
+/* Whether the job is marked for the registered eraser, and that eraser is usable. */
 bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
 
-    return can_erase(run) && eraser->list_embedded &&
+    return has_usable_eraser(run) && eraser->list_embedded &&
            jobq__slice_equal(jobq__info_context(job, JOBQ__CONTEXT_ERASER),
                              jobq__slice_text(eraser->framework));
 }

@@ -1,27 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * Creates flows: chains, batches and graphs of jobs, which are their "members". The caller uses
- * jobq_flow_new, jobq_flow_add for each member, and jobq_flow_commit.
+ * jobq_flow_new, jobq_flow_add for each member, and jobq_flow_commit. After that, the flow is
+ * advanced by the "coordinator", library code that workers take turns to run.
  *
- * A flow can be large, so it is stored in chunks. Each is one commit in its "home" queue, the queue
- * of its first member. The first chunk includes the summary (the flow's state and counters), and
- * the last one "seals" the flow, which says that no more chunks follow. A flow that is never sealed
- * is stopped as "abandoned". A batch is stored while members are added. A chain or graph stays in
- * memory until the end, so that it can be validated first.
+ * A flow can be large, so it is stored in chunks, each with one commit. A batch is stored while
+ * members are added. A chain or graph stays in memory until the end, so that it can be validated
+ * first.
  *
- * A commit changes only one queue. Members for other queues are stored as events, which the
- * "coordinator" forwards. That is the code that advances flows, and it normally runs in workers.
- *
- * The commits only add data, so they do not need the coordinator's lock, and a web request never
- * waits for a worker. The exception is the first chunk of a flow with the option `id`. That value
- * must be unique, and is stored as an "alias" of the flow's generated id.
- *
- * A "view" is a queue handle that writes within the application's database transaction. Its chunks
- * are invisible to the coordinator until the application commits, so a view pushes the members for
- * other queues itself.
- *
- * A jobq__txn collects the writes of one commit. jobq__txn_fail(txn, rc) does nothing unless rc is
- * an error. The first error is kept in txn->error, and the commit then returns it.
+ * The sections are: validation, the option `id`, storing a chunk, filling chunks with members, and
+ * the public functions. Start with the last one.
  */
 #include "api/flows/create.h"
 
@@ -59,27 +47,35 @@ typedef struct tracked_member {
 
 struct jobq_flow {
     jobq_queue *queue;
-    jobq__flow_summary summary;
+    jobq__flow_summary summary; /* the flow's stored record; `created` counts the members so far */
+    /* The flow is stored in its "home" queue. That queue and the name are its first member's. */
     char id[JOBQ_FLOW_ID_SIZE], home[JOBQ__QUEUE_SIZE], name[256];
-    jobq_message *callbacks[JOBQ_FLOW_CALLBACKS];
-    jobq__graph graph;
-    used_queue queues[MAX_QUEUES];
+    jobq_message *callbacks[JOBQ_FLOW_CALLBACKS]; /* then, catch and finally; NULL if not set */
+    jobq__graph graph;             /* the members of a chain or graph, until the commit */
+    used_queue queues[MAX_QUEUES]; /* the members' queues */
     size_t queue_count;
     char shared_tags[JOBQ__TAG_LIST_SIZE]; /* those of all members, which the callbacks inherit */
     size_t shared_tags_n;
-    /* The current chunk. Jobs for other queues go into `events`. */
+
+    /* The current chunk. `txn` collects the writes of its commit. It also keeps the first error,
+     * which the commit then returns: jobq__txn_fail(txn, rc) sets txn->error if rc is an error. */
     jobq__txn txn;
-    jobq__event_list events;
+    jobq__event_list events; /* messages to the coordinator, stored with the chunk */
     size_t chunk_jobs, chunk_bytes;
     int64_t chunk_began_ms;
+
     bool has_stored_chunk; /* also set if the reply to a commit was lost */
     bool is_closed;        /* no member can be added, after the commit or a failure */
     bool is_committed;     /* jobq_flow_commit has succeeded */
     bool is_dry_run;       /* members are only validated: on request, or for a duplicate */
+
     char given_id[JOBQ_FLOW_ID_SIZE]; /* replaces the generated id (jobq_flow_set_id), or "" */
-    char alias[JOBQ_ID_SIZE];         /* the option `id`, or "" */
-    bool is_idempotent;
+
+    /* For the option `id` (see that section). */
+    char alias[JOBQ_ID_SIZE]; /* the value of the option, or "" */
+    bool is_idempotent;       /* an alias that is already taken is not an error */
     bool is_duplicate; /* an earlier flow has the alias, and flow->id is now that flow's id */
+
     /* PHP and Python fire job.pushed for each member once it is stored. If they ask for it, members
      * wait in this list, oldest first, until jobq_flow_next_stored returns them. */
     bool tracks_members;
@@ -88,6 +84,8 @@ struct jobq_flow {
     size_t tracked_stored; /* how many at the front of the list are stored */
 };
 
+/* A "view" is a queue handle that writes within the application's database transaction. What it
+ * stores is invisible to the coordinator until the application commits. */
 static bool is_view(const jobq_queue *queue)
 {
     return queue->parent != NULL;
@@ -196,6 +194,13 @@ static used_queue *find_or_add_queue(jobq_flow *flow, jobq_slice name)
 
 /* ---- the option `id` ------------------------------------------------------------------------- */
 
+/* The application can give a flow a unique id of its own, such as "import-42", so that it is not
+ * created twice. That value is stored with the first chunk as an "alias", a key that points to the
+ * flow's generated id. Two producers may race for an alias, and there are two ways to decide:
+ *
+ * - store_with_alias takes the coordinator's lock.
+ * - store_with_alias_in_view cannot take that lock, and uses a compare-and-swap. */
+
 /* Handles an alias that already belongs to the flow `owner`. With the option `idempotent`, the
  * caller gets that flow's id and nothing is stored. Otherwise the transaction fails. */
 static void handle_taken_alias(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
@@ -219,7 +224,7 @@ static void handle_taken_alias(jobq_flow *flow, jobq__txn *txn, jobq_slice owner
 
 /* Looks the alias up, and calls handle_taken_alias if it belongs to a flow that has not expired.
  * Errors are left in the transaction. */
-static void resolve_alias(jobq_flow *flow, jobq__txn *txn)
+static void check_alias(jobq_flow *flow, jobq__txn *txn)
 {
     jobq__flow_summary summary = {0};
     jobq_slice owner;
@@ -239,26 +244,29 @@ static void resolve_alias(jobq_flow *flow, jobq__txn *txn)
     handle_taken_alias(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
 }
 
-/* Adds the alias and the first chunk to `txn`, which holds the coordinator's lock. A view writes
- * aliases without that lock, so the commit also requires the alias to be unchanged (`expected`),
- * and starts again instead of waiting for a view's transaction (`no_wait`). */
+/* Adds the alias and the first chunk to `txn`. jobq__txn_run calls this with the coordinator's lock
+ * held, and calls it again if the commit meets a conflict. */
 static void store_with_alias(jobq__txn *txn, void *user_data)
 {
     jobq_flow *flow = user_data;
     jobq_slice key, previous;
 
-    resolve_alias(flow, txn);
+    check_alias(flow, txn);
     if (flow->is_duplicate)
         return;
+
+    /* A view writes aliases without the lock, so the commit requires that the alias still has the
+     * value that was read here. "" stands for no value. */
     key = jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
     previous = jobq__txn_get(txn, key);
     txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
     jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
     jobq__txn_merge(txn, &flow->txn);
+    /* Respect the queue's capacity, and start again instead of waiting for a view's transaction. */
     txn->commit.must_fit = txn->commit.no_wait = true;
 }
 
-/* Handles an alias that another producer has written since resolve_alias found it free. `stored` is
+/* Handles an alias that another producer has written since check_alias found it free. `stored` is
  * that producer's record. It is put into `scratch` so that jobq__flow_alias_get can decode it. */
 static void handle_lost_race(jobq_flow *flow, jobq__txn *scratch, jobq_kv stored)
 {
@@ -268,7 +276,7 @@ static void handle_lost_race(jobq_flow *flow, jobq__txn *scratch, jobq_kv stored
     if (jobq__flow_alias_get(scratch, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
         handle_taken_alias(flow, scratch, owner, /* is_abandoned */ false);
     else
-        resolve_alias(flow, scratch); /* reports the unreadable record */
+        check_alias(flow, scratch); /* reports the unreadable record */
 }
 
 /* Writes the alias with a compare-and-swap. `scratch` only reads and encodes records and receives
@@ -299,7 +307,7 @@ static int store_with_alias_in_view(jobq_flow *flow)
     int rc;
 
     jobq__txn_init(&scratch, flow->queue->store, flow->txn.queue);
-    resolve_alias(flow, &scratch);
+    check_alias(flow, &scratch);
     swap_alias(flow, &scratch);
     rc = scratch.error;
     jobq__txn_free(&scratch);
@@ -308,7 +316,14 @@ static int store_with_alias_in_view(jobq_flow *flow)
     return jobq__txn_commit(&flow->txn);
 }
 
-/* ---- chunks ---------------------------------------------------------------------------------- */
+/* ---- storing a chunk ------------------------------------------------------------------------- */
+
+/* Each chunk is one commit in the home queue. The first includes the summary. The last "seals" the
+ * flow, which says that no more chunks follow. If the producer dies before that, the flow is later
+ * stopped as "abandoned".
+ *
+ * The commits only add data. Apart from an alias, they therefore do not need the coordinator's
+ * lock, and a web request does not wait for a worker. write_chunk has the steps. */
 
 static void begin_chunk(jobq_flow *flow)
 {
@@ -350,8 +365,8 @@ static int check_capacity(jobq_flow *flow, const used_queue *used)
     return jobq__capacity_check(queue->store, name, used->in_chunk);
 }
 
-/* Adds the jobs for then, catch and finally to the first chunk. They are stored as nodes, like the
- * members of a graph, until the coordinator enqueues them. */
+/* Adds the jobs for then, catch and finally to the first chunk. Each is stored as a "node", the
+ * record that holds a job until the coordinator enqueues it. */
 static int add_callbacks(jobq_flow *flow, bool is_last)
 {
     jobq__flow_summary *summary = &flow->summary;
@@ -364,7 +379,9 @@ static int add_callbacks(jobq_flow *flow, bool is_last)
 
         if (!flow->callbacks[which])
             continue;
-        /* The tags that all members share are known only if all members have been added. */
+        /* A callback inherits the tags that all members share, which are known only if all have
+         * been added. With own_kind_wins, its own "customer:43" excludes an inherited
+         * "customer:42". */
         if (is_last || summary->kind != JOBQ_FLOW_BATCH)
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
@@ -389,7 +406,7 @@ static int add_flow_records(jobq_flow *flow, bool is_last)
         return rc;
     summary->name = jobq__slice_text(flow->name);
     summary->queues = encode_queues(flow);
-    summary->started = (int64_t)flow->chunk_jobs;
+    summary->started = (int64_t)flow->chunk_jobs; /* the members that are enqueued */
     summary->is_sealed = is_last;
     summary->created_at_ms = jobq__clock_wall_ms();
     jobq__flow_summary_put(&flow->txn, summary);
@@ -404,13 +421,14 @@ static int add_flow_records(jobq_flow *flow, bool is_last)
 static int drop_chunk_if_stopped(jobq_flow *flow)
 {
     jobq__flow_summary stored;
-    const bool exists = jobq__flow_summary_get(&flow->txn, flow->summary.id, &stored);
+    const bool has_summary = jobq__flow_summary_get(&flow->txn, flow->summary.id, &stored);
 
     if (flow->txn.error)
         return flow->txn.error;
-    if (!exists && jobq__flow_exists(&flow->txn, flow->summary.id))
+    if (!has_summary && jobq__flow_exists(&flow->txn, flow->summary.id))
         return jobq__flow_unreadable(flow->summary.id);
-    if (!exists || stored.is_sealed)
+    /* If the flow is sealed already, the coordinator has given up waiting for this chunk. */
+    if (!has_summary || stored.is_sealed)
         return jobq__error_set_subject(JOBQ_ENOTFOUND, flow->id, strlen(flow->id),
                                        "flow \"%s\" was abandoned, because no members were added "
                                        "to it for an hour",
@@ -487,7 +505,8 @@ static void run_coordinator(const jobq_flow *flow, int64_t timeout_ms)
         jobq__coordinator_catch_up(flow->queue->store, jobq__slice_text(flow->home), timeout_ms);
 }
 
-/* Only the first chunk writes the summary. This event tells the coordinator how to update it. */
+/* Only the first chunk writes the summary, which then belongs to the coordinator. This event tells
+ * the coordinator how to update it. */
 static void add_progress_event(jobq_flow *flow, bool is_first, bool is_last)
 {
     const int64_t members_so_far = flow->summary.created;
@@ -541,8 +560,10 @@ static int finish_chunk(jobq_flow *flow, bool is_last)
     return rc;
 }
 
+/* ---- filling chunks with members ------------------------------------------------------------- */
+
 /* Stores the current chunk if it has no room for another member. */
-static int make_room(jobq_flow *flow)
+static int finish_chunk_if_full(jobq_flow *flow)
 {
     const bool is_full = flow->chunk_jobs >= JOBQ_PUSH_CHUNK || flow->chunk_bytes >= CHUNK_BYTES ||
                          !jobq__txn_has_room(&flow->txn) ||
@@ -565,6 +586,10 @@ static void enqueue_member(jobq_flow *flow, jobq_slice encoded)
     used->in_chunk++;
     flow->chunk_jobs++;
     flow->chunk_bytes += encoded.n;
+
+    /* A commit changes only the home queue, so a member for another queue becomes an event, which
+     * the coordinator forwards. A view pushes to all queues itself, within the application's
+     * transaction. */
     if (is_view(flow->queue) || jobq__slice_equal(push.queue, flow->txn.queue))
         jobq__txn_push(&flow->txn, &push);
     else
@@ -592,14 +617,14 @@ static int store_graph(jobq_flow *flow)
         narrow_shared_tags(flow, graph->members[i].tags, /* is_first */ i == 0);
     begin_chunk(flow);
     for (size_t i = 0; i < graph->count && rc == 0; i++) {
-        rc = make_room(flow);
+        rc = finish_chunk_if_full(flow);
         if (rc == 0)
             flow->chunk_bytes += jobq__graph_store_member(graph, i, &flow->txn, flow->summary.id);
     }
 
     for (size_t i = 0; i < graph->count && rc == 0; i++) {
         if (graph->members[i].dependency_count == 0) {
-            rc = make_room(flow);
+            rc = finish_chunk_if_full(flow);
             if (rc == 0)
                 enqueue_member(flow, graph->members[i].push);
         }
@@ -730,6 +755,7 @@ static int begin_flow(jobq_flow *flow, const char *queue, const char *name)
 {
     jobq__format(flow->home, sizeof(flow->home), "%s", queue);
     jobq__format(flow->name, sizeof(flow->name), "%s", name);
+    /* A flow's id contains a hash of its home queue's name, which a given id must match. */
     if (!flow->given_id[0])
         jobq__flow_id_new(jobq__slice_text(flow->home), flow->id);
     else if (jobq__flow_may_be_in(jobq__slice_text(flow->given_id), jobq__slice_text(flow->home)))
@@ -741,13 +767,13 @@ static int begin_flow(jobq_flow *flow, const char *queue, const char *name)
     begin_chunk(flow);
     /* Detecting a duplicate this early lets an idempotent push succeed even in a full queue. */
     if (flow->alias[0])
-        resolve_alias(flow, &flow->txn);
+        check_alias(flow, &flow->txn);
     return jobq__count_if_failed(flow->queue, flow->txn.error);
 }
 
 static int add_to_batch(jobq_flow *flow, const jobq_push *push, jobq_slice tags)
 {
-    const int rc = make_room(flow);
+    const int rc = finish_chunk_if_full(flow);
 
     if (rc < 0)
         return rc;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The work command: validates its options, then calls the `work` callback of the binding, the host
- * program that embeds this command line (jobqueue, PHP or Python). `ready_worker` is set if the
- * application has already created its worker.
+ * The work command. It validates the options, and leaves running the worker to the "binding", the
+ * program that embeds this command line (jobqueue, PHP or Python). There are two cases:
  *
- * A store's restart mark counts its restart requests. A worker remembers the mark, and stops when
- * it changes.
+ * - An option names the code that runs the jobs, as in `work --app=tasks`, and the binding loads
+ *   it.
+ * - The application is already loaded, and has passed its worker as binding.ready_worker.
  *
- * cli->conf has the worker options from the command line, with their values in its member `s`.
- * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
+ * jobq__cmd_work, at the end, is the entry point. Unless noted, an int result is 0, or the exit
+ * code of an error that has already been printed.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -18,6 +18,8 @@
 #include "console/options.h"
 #include "worker/pools/channel.h"
 #include "worker/pools/pools.h"
+
+/* ---- what the binding calls for --reload ----------------------------------------------------- */
 
 /* Tells the binding whether this process runs under --reload. */
 bool jobq_console_reloads(void)
@@ -35,9 +37,14 @@ void jobq_console_loaded(const char *path, size_t n)
         jobq__channel_send("file", path, n);
 }
 
-/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. The
- * argument also switches a ready worker to that connection. If the worker uses it already, *dsn_out
- * is not set. */
+/* ---- options --------------------------------------------------------------------------------- */
+
+/* cli->parsed has the arguments and the command's own options. cli->conf has the worker options
+ * from the command line, with their values in its member `s`. */
+
+/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. If the
+ * application has passed a worker, the argument also switches that worker to the connection. If the
+ * worker uses it already, *dsn_out is not set. */
 static int select_connection(jobq__cli *cli, const char **dsn_out)
 {
     jobq__cli_args *parsed = &cli->parsed;
@@ -52,7 +59,9 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
             return 0;
         if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
             return jobq__cli_fail(cli);
-        /* The mark from the old store would look like a restart request in the new one. */
+        /* A store's restart mark counts its restart requests, and a worker stops when the mark
+         * differs from the one that it remembers. It must therefore remember that of the new
+         * store. */
         jobq_worker_set_restart_mark(worker, jobq_queue_restart_mark(worker->queue));
     }
     *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
@@ -63,17 +72,17 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
 static int select_output(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const char *output = parsed->json ? "json" : "quiet";
+    const char *format = parsed->json ? "json" : "quiet";
 
     if (!parsed->json && !parsed->quiet)
         return 0;
     if ((parsed->json && parsed->quiet) || jobq__conf_is_set(cli->conf, output))
         return jobq__cli_usage(cli, "only one of --json, --quiet and --output can be given");
-    return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
+    return jobq_conf_set(cli->conf, "output", format, strlen(format)) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
 /* Requires the source option (--exec, --bootstrap or --app), which names the code that runs the
- * jobs. A binding that supplies a ready worker has no such option. */
+ * jobs. A binding that passes its own worker has no such option. */
 static int check_source(const jobq__cli *cli)
 {
     const char *option = cli->binding.source_option, *hint = "";
@@ -87,17 +96,20 @@ static int check_source(const jobq__cli *cli)
                            hint);
 }
 
-/* Makes --max-jobs and --max-time count for each child process, as a framework's users expect.
+/* Makes --max-jobs and --max-time count for each child process. A framework's users expect that,
+ * because each of the framework's own workers is a single process.
+ *
  * --max-jobs=100 normally stops the worker after 100 jobs in total. It is rewritten to
  * --recycle-jobs=100 --recycle-scope=pool, which stops the worker once one child has run 100 jobs.
  * Returns 0, or a negative number after setting the thread's error. */
 static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
 {
-    const jobq_conf *effective = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
+    /* --processes overrides the number that the application has configured. */
+    const jobq_conf *processes_conf = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
     const int64_t jobs = conf->s.max_jobs, ms = conf->s.max_time_ms;
 
     /* In these two cases, the worker runs the jobs itself and has no children. */
-    if (effective->s.processes == 0 || strcmp(jobq_queue_driver(worker->queue), "memory") == 0)
+    if (processes_conf->s.processes == 0 || strcmp(jobq_queue_driver(worker->queue), "memory") == 0)
         return 0;
     if (jobs && (jobq_conf_set_int(conf, "recycle-jobs", jobs) < 0 ||
                  jobq_conf_set_int(conf, "max-jobs", 0) < 0))
@@ -107,6 +119,8 @@ static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
         return -1;
     return jobs || ms ? jobq_conf_set(conf, "recycle-scope", "pool", strlen("pool")) : 0;
 }
+
+/* ---- running the worker ---------------------------------------------------------------------- */
 
 /* Creates a queue handle that never creates the schema. Returns 0 or an error code. */
 static int open_without_migrating(const char *dsn, jobq_queue **out)
@@ -123,9 +137,9 @@ static int open_without_migrating(const char *dsn, jobq_queue **out)
 /* Lets the binding load the application, and checks that its worker uses `dsn`, if one is given.
  * Returns 0, an exit code, or a negative error code that has not been printed.
  *
- * A deployment may request a restart while the old code is still loading. The restart mark is
- * therefore read first, and then given to the worker. If the store is unavailable, the worker
- * reports that later. */
+ * A deployment may request a restart while the old code is still loading. So that the worker does
+ * not miss that request, the restart mark is read before loading, and then given to the worker. If
+ * the store is unavailable, the worker reports that later. */
 static int load_application(jobq__cli *cli, const char *dsn)
 {
     jobq_queue *store = NULL;
@@ -143,8 +157,9 @@ static int load_application(jobq__cli *cli, const char *dsn)
     }
 
     code = cli->binding.load(cli->binding.user_data, cli->parsed.source, dsn, &worker);
+    /* The mark applies only if the application has chosen the store from which it was read. */
     if (code == 0 && store && strcmp(jobq_queue_dsn(store), jobq_queue_dsn(worker->queue)) == 0) {
-        if (mark.generation >= 0)
+        if (mark.generation >= 0) /* the mark could be read */
             jobq_worker_set_restart_mark(worker, mark);
     } else if (code == 0 && dsn) {
         code = jobq__cli_usage(cli, "work: the worker from --%s uses a different connection, %s",

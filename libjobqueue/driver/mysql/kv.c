@@ -12,9 +12,15 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/kv.sql.inc"
 
-/* The columns of SQL_KEYS_GET. PART tells what a row is: the queue's status (SQL_PART_STATUS), a
- * requested key (SQL_PART_KEY), or an item of the range with that index. Only the status row has
- * the last four columns. */
+/* To save round trips, SQL_KEYS_GET returns three kinds of row, which the column PART tells apart:
+ *
+ *     PART                  the row is                   its columns
+ *     SQL_PART_STATUS (-2)  the coordinator's status     NOW, CLAIM, WAKE_AT, FLAGS
+ *     SQL_PART_KEY (-1)     a requested key              NAME, VALUE
+ *     0, 1, ...             an item of that key range    NAME, VALUE, VALUE_SIZE
+ *
+ * A large VALUE in a range is returned as NULL, because it may exceed request->max_bytes. If the
+ * item turns out to be wanted, a further query requests it as a key. */
 enum { PART, NAME, VALUE, VALUE_SIZE, NOW, CLAIM, WAKE_AT, FLAGS };
 
 typedef struct {
@@ -26,8 +32,8 @@ typedef struct {
     size_t range_bytes[JOBQ_KV_MAX_RANGES]; /* the size of each range's items so far */
 } read_call;
 
-/* request->claim is the number that identifies the caller's claim, or 0 to read without one. The
- * queue is busy if its row has another number. */
+/* request->claim is the number that identifies the caller's claim, or 0 to read without one. If the
+ * row has another number, the caller did not get the claim. */
 static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
 {
     request->claim_refused = request->claim && row->integer(row, CLAIM) != request->claim;
@@ -65,11 +71,12 @@ static int read_range_item(const jobq__sql_rows *row, read_call *call, size_t in
         !row->copy(row, VALUE, call->request->out, &item->value))
         return jobq__error_nomem();
     call->range_bytes[index] += item->key.n + (size_t)row->integer(row, VALUE_SIZE);
-    if (!item->value.p)
+    if (!item->value.p) /* too large to come with the range */
         call->unread[call->unread_count++] = item;
     return 0;
 }
 
+/* Runs SQL_KEYS_GET for `keys` and the first `range_count` ranges of the request. */
 static int select_keys(mysql_store *store, const jobq_kv_read *request, jobq_kv **keys,
                        size_t key_count, size_t range_count, jobq__sql_rows **rows_out)
 {
@@ -80,7 +87,7 @@ static int select_keys(mysql_store *store, const jobq_kv_read *request, jobq_kv 
         .args = ARGS(bytes_arg(request->queue), bytes_list_arg(names, key_count),
                      int_list_arg(indexes, range_count), bytes_list_arg(starts, range_count),
                      bytes_list_arg(ends, range_count), int_list_arg(limits, range_count)),
-        .repeat = range_count};
+        .repeat = range_count}; /* the query has one UNION branch per range */
 
     for (size_t i = 0; i < key_count; i++)
         names[i] = keys[i]->key;
@@ -114,7 +121,7 @@ static int read_next_keys(mysql_store *store, read_call *call, size_t *next, boo
             read_status(rows, request);
         else if (part == SQL_PART_KEY)
             rc = read_value(rows, keys, count, request->out);
-        else if ((size_t)part < request->range_count)
+        else if ((size_t)part < request->range_count) /* the cast excludes negative parts */
             rc = read_range_item(rows, call, (size_t)part);
     }
     return rc;
@@ -124,7 +131,7 @@ static int read_next_keys(mysql_store *store, read_call *call, size_t *next, boo
 static int prepare_output(mysql_store *store, read_call *call)
 {
     jobq_kv_read *request = call->request;
-    size_t max_unread = request->key_count + 1; /* never 0 */
+    size_t max_unread = request->key_count + 1; /* + 1 avoids an empty allocation */
 
     request->claim_refused = false;
     request->entry_count = request->arrival_count = 0;
@@ -177,7 +184,7 @@ static int claim_and_read(mysql_store *store, void *context)
                              ARGS(bytes_arg(request->queue), int_arg(request->claim),
                                   int_arg(request->claim_ms), int_arg(request->force)));
     /* A lock timeout means that the claim's holder is stuck in its commit. The store itself works,
-     * so the read goes on and reports the queue as busy. */
+     * so the read goes on and reports the claim as refused. */
     if (rc < 0 && jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) && !store->broken) {
         jobq__error_clear();
         store->should_retry = false;

@@ -2,21 +2,16 @@
  *
  * Blocks an idle worker until one of its queues may have work, or a client until a job has ended.
  *
- * wait_loop() alternates between a check, which queries the store, and a sleep until a notification
- * or timer. Behind a connection pooler there are no notifications, so it checks at growing
- * intervals.
+ * wait_loop(), near the end, alternates between two things:
  *
- * The check also registers the connection in the table `listener`. Pushes notify only queues that
- * have listeners, so they cost no NOTIFY while all workers are busy. A push that starts before the
- * registration and commits after the check would go unnoticed, so two more checks follow shortly.
- * A client that waits for a job registers as if for a queue named JOB_PREFIX plus the job's id.
+ * - A check queries the store. It also registers the connection in the table `listener`. Pushes
+ *   notify only queues that have listeners, so they cost no NOTIFY while all workers are busy.
+ * - A sleep lasts until a notification arrives or a timer expires. Behind a connection pooler there
+ *   are no notifications (store->listening is false), so the checks repeat at growing intervals.
  *
- * Between two waits, a worker makes an "exchange", the call that acknowledges finished jobs and
- * reserves new ones. The exchange removes the registration once the worker has been busy for a
- * second.
- *
- * A pause, restart or cancel request increments the store's "control version", which also ends a
- * worker's wait.
+ * The sections are: state from the last exchange, watches, checking for jobs, notifications,
+ * sleeping, skipping the first check, ending the wait, and the loop. Points in time that are named
+ * *_us are on the monotonic clock.
  */
 #include <jobqueue/sys/array.h>
 #include <poll.h>
@@ -30,8 +25,10 @@
 #include "util/hash.h"
 #include "util/platform.h"
 
-enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
-enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notification */
+/* A client that waits for a job registers as if for a queue named JOB_PREFIX plus the job's id. No
+ * real queue name starts with this byte. */
+enum { JOB_PREFIX = '\x02' };
+enum { JOB_CHECK_INTERVAL_US = 1000000 }; /* a job can finish without a notification */
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
     WATCH_TTL_MS = 600000,            /* likewise for a watch (see below) */
@@ -41,18 +38,19 @@ enum {
     CONTROL_POLL_MS = 900,            /* maximum interval when polling for pauses and restarts */
     MAX_WAIT_MS = 1000000000          /* keeps the conversion to microseconds from overflowing */
 };
-/* The times after registering at which the queues are checked again. */
+/* A push that starts before the registration sends no notification. If it commits after the check,
+ * it would go unnoticed. The queues are therefore checked again this long after registering. */
 static const int64_t recheck_us[] = {10000, 100000};
 enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 
 typedef struct {
     const jobq_wait *params;
     int64_t listener_hash; /* of the queues and the job, to tell if they are registered */
-    int64_t end_us;        /* when the wait times out; INT64_MAX = never */
+    int64_t timeout_at_us; /* when the wait times out; INT64_MAX = never */
     int64_t due_us;        /* when the next work, such as a delayed job, is due */
     int64_t next_check_us; /* time of the next scheduled check */
     int recheck_index;     /* index into recheck_us; RECHECKS when finished */
-    int64_t poll_ms;       /* polling backoff state */
+    int64_t backoff_ms;    /* without notifications: the growing interval between checks */
     char job_key[131];     /* JOB_PREFIX and the awaited job's id, "" = none */
 } wait_state;
 
@@ -61,7 +59,8 @@ static bool awaits_job(const wait_state *state)
     return state->job_key[0] != '\0';
 }
 
-/* Converts a due time on the server's clock to the monotonic clock. INT64_MAX means never. */
+/* Converts a due time on the server's clock (0 = never) to the monotonic clock (INT64_MAX =
+ * never). */
 static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 {
     if (due_ms <= 0 || due_ms - now_ms >= MAX_WAIT_MS)
@@ -71,11 +70,16 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
+/* Between two waits, a worker makes an "exchange", the call that acknowledges finished jobs and
+ * reserves new ones. The exchange removes the registration once the worker has been busy for a
+ * second. store->listener_expires_us is 0 while there is no registration. */
+
 /* Called after an exchange that has reserved `reserved` jobs. */
 void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
                                    size_t reserved, int64_t next_delayed_ms)
 {
-    /* For end_wait_with_jobs(): a check saw a ready job, but could the exchange reserve it? */
+    /* If the last wait saw a ready job but the exchange reserved none, another transaction may have
+     * locked that job. end_wait_with_jobs() then backs off. */
     if (reserved > 0)
         store->locked_backoff_ms = 0;
     store->ready_job_seems_locked = store->wait_found_job && reserved == 0;
@@ -83,7 +87,7 @@ void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exch
 
     /* For can_skip_first_check(): if the exchange has emptied the queues while this connection was
      * registered, they stay empty until a notification arrives or a delayed job is due. */
-    store->found_empty_us = 0;
+    store->found_empty_us = 0; /* not known to be empty */
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
     store->found_empty_us = jobq__clock_mono_us();
@@ -128,7 +132,7 @@ static int find_work(pgsql_store *store, jobq_watch *watch)
     PGresult *res;
     int rc;
 
-    jobq__pgsql_add_int(&args, MAX_CHECK_INTERVAL_US / 1000);
+    jobq__pgsql_add_int(&args, MAX_CHECK_INTERVAL_US / 1000); /* how far to look ahead, in ms */
     rc = jobq__pgsql_run(store, SQL_FIND_WORK, &args, PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
         return rc;
@@ -155,7 +159,7 @@ static int refresh_watch(pgsql_store *store, jobq_watch *watch)
 }
 
 /* Makes the wait end at `due_us`, or earlier if a watched queue has work by then. */
-static void set_timer(wait_state *state, int64_t due_us)
+static void set_due_time(wait_state *state, int64_t due_us)
 {
     const jobq_watch *watch = state->params->watch;
 
@@ -180,10 +184,14 @@ static void record_registration(pgsql_store *store, const wait_state *state)
 
     store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
     store->listener_hash = state->listener_hash;
+    /* A mere renewal leaves no gap in the notifications, so it needs no rechecks. */
     if (is_new)
         store->registered_us = jobq__clock_mono_us();
 }
 
+/* A pause, restart or cancel request increments the store's "control version", which ends a
+ * worker's wait. params->control_version points to the version that the caller has seen. It is NULL
+ * if the caller does not care about such requests. */
 static bool has_control_changed(const pgsql_store *store, const jobq_wait *params)
 {
     return params->control_version && *params->control_version != store->control_version;
@@ -218,8 +226,8 @@ enum {
 /* Calls the stored function poll(), which also registers this connection if that is necessary.
  * The "marks" are only an optimization: they tell the index scans of ready and delayed jobs where
  * to start, in order to skip deleted rows (scan_start.c). */
-static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_mark,
-                     int64_t row[POLL_COLUMNS])
+static int run_poll_query(pgsql_store *store, const wait_state *state, int64_t due_mark,
+                          int64_t row[POLL_COLUMNS])
 {
     const bool registering = must_register(store, state);
     pgsql_params args = {0};
@@ -262,14 +270,15 @@ static int check_store(pgsql_store *store, wait_state *state)
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
     jobq_watch *watch = state->params->watch;
     int64_t row[POLL_COLUMNS], due_ms;
-    int rc = call_poll(store, state, due_mark, row);
+    int rc = run_poll_query(store, state, due_mark, row);
 
     rc = rc ? rc : refresh_watch(store, watch);
     if (rc < 0)
         return rc;
 
     due_ms = next_due_ms(state->params, row);
-    set_timer(state, to_monotonic_us(due_ms, row[POLL_NOW]));
+    set_due_time(state, to_monotonic_us(due_ms, row[POLL_NOW]));
+    /* Record what the scan of delayed jobs has cost. It only read them, so its mark stays. */
     jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                              row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
@@ -278,8 +287,8 @@ static int check_store(pgsql_store *store, wait_state *state)
     if (due_ms > 0 && due_ms <= row[POLL_NOW])
         return JOBQ_WAIT_JOBS;
 
-    /* Any job that a wakeup announced has gone to another worker, so cancel the wakeup timers (see
-     * drain_notifications). */
+    /* No job is ready, so those that notifications have announced went to other workers. Cancel the
+     * timers for fetching them (see "notifications" below). */
     store->wakeup_count = 0;
     return has_control_changed(store, state->params) ? JOBQ_WAIT_CONTROL : check_job(store, state);
 }
@@ -304,6 +313,13 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
 }
 
 /* ---- notifications --------------------------------------------------------------------------- */
+
+/* If every idle worker reacted to a new job, all but one would fetch in vain. A "wakeup" is a
+ * notification that avoids this by naming one worker (wakeup.c):
+ *
+ * 1. Every worker starts a timer, which expires at once only for the named worker.
+ * 2. That worker's fetch sends an acknowledgement, which cancels the other timers.
+ * 3. If that worker is dead, the next timer expires and another worker fetches the job. */
 
 static int start_listening(pgsql_store *store)
 {
@@ -336,12 +352,7 @@ typedef struct {
 } notifications;
 
 /* Consumes the notifications that libpq has received, and returns what they mean for this wait. A
- * payload's first character is its type.
- *
- * A "wakeup" keeps all idle workers from fetching the same job. Every worker starts a timer for it,
- * which expires at once only for the worker that the wakeup names. That worker's fetch sends an
- * acknowledgement, which cancels the other timers. If that worker is dead, the next timer expires
- * and another worker fetches the job (wakeup.c). */
+ * payload's first character is its type. */
 static notifications drain_notifications(pgsql_store *store, const wait_state *state)
 {
     notifications seen = {false, false, false};
@@ -367,8 +378,10 @@ static notifications drain_notifications(pgsql_store *store, const wait_state *s
     return seen;
 }
 
-/* ---- the wait -------------------------------------------------------------------------------- */
+/* ---- sleeping -------------------------------------------------------------------------------- */
 
+/* Returns the limit of a backoff: the caller's poll interval, but short enough for a worker to
+ * notice a pause or restart within a second. */
 static int64_t max_poll_interval_ms(const jobq_wait *params)
 {
     return params->control_version && params->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS
@@ -386,24 +399,25 @@ static void schedule_check(const pgsql_store *store, wait_state *state)
     if (!store->listening) {
         state->next_check_us =
             now_us +
-            jobq__poll_backoff(&state->poll_ms, max_poll_interval_ms(state->params)) * 1000;
+            jobq__poll_backoff(&state->backoff_ms, max_poll_interval_ms(state->params)) * 1000;
     } else if (state->recheck_index < RECHECKS) {
         state->next_check_us = store->registered_us + recheck_us[state->recheck_index++];
     } else {
-        state->next_check_us = now_us + (awaits_job(state) ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
+        state->next_check_us =
+            now_us + (awaits_job(state) ? JOB_CHECK_INTERVAL_US : MAX_CHECK_INTERVAL_US);
     }
 }
 
 /* The polled descriptors. The caller makes FD_WAKE readable to end the wait. */
 enum { FD_WAKE, FD_SERVER, FD_COUNT };
 
-static int poll_descriptors(const pgsql_store *store, const wait_state *state,
-                            struct pollfd fds[FD_COUNT])
+static int wait_for_descriptors(const pgsql_store *store, const wait_state *state,
+                                struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
     int64_t until = jobq__min(state->next_check_us, state->due_us);
 
-    until = jobq__min(until, jobq__min(state->end_us, wakeup_us));
+    until = jobq__min(until, jobq__min(state->timeout_at_us, wakeup_us));
     fds[FD_WAKE] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
     fds[FD_SERVER] =
         (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
@@ -429,7 +443,7 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     const bool notified = seen.ready | seen.due_earlier | seen.control_changed;
     int64_t now_us;
 
-    if (!notified && poll_descriptors(store, state, fds) < 0)
+    if (!notified && wait_for_descriptors(store, state, fds) < 0)
         return jobq__error_wait_failed("postgresql");
     if (fds[FD_WAKE].revents)
         return SLEEP_WOKEN;
@@ -446,8 +460,10 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
         return SLEEP_CONTROL;
     if (seen.due_earlier || now_us >= state->next_check_us)
         return SLEEP_CHECK;
-    return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
+    return now_us >= state->timeout_at_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
+
+/* ---- skipping the first check ---------------------------------------------------------------- */
 
 /* Returns whether the last exchange covered the queues of this wait. The internal queues for
  * `failed` callbacks are ignored, because only some exchanges include them. */
@@ -481,6 +497,8 @@ static bool can_skip_first_check(const pgsql_store *store, const wait_state *sta
         return false;
     return is_still_empty && were_queues_fetched(store, state->params);
 }
+
+/* ---- ending the wait ------------------------------------------------------------------------- */
 
 /* Converts a result of sleep_once() that ends the wait to a JOBQ_WAIT_* value or an error. */
 static int to_wait_result(int sleep_result)
@@ -524,6 +542,8 @@ static int end_wait_with_jobs(pgsql_store *store, wait_state *state)
     return store->ready_job_seems_locked ? back_off_from_locked_job(store, state) : JOBQ_WAIT_JOBS;
 }
 
+/* ---- the loop -------------------------------------------------------------------------------- */
+
 /* Consumes the notifications that arrived before this wait. Returns whether any needs a check. */
 static bool drain_earlier_notifications(pgsql_store *store, const wait_state *state)
 {
@@ -537,10 +557,10 @@ static bool drain_earlier_notifications(pgsql_store *store, const wait_state *st
 static int wait_loop(pgsql_store *store, wait_state *state)
 {
     const bool was_notified = drain_earlier_notifications(store, state);
-    int check_result = 0;
+    int check_result = 0; /* nothing found yet */
 
     if (!was_notified && can_skip_first_check(store, state))
-        set_timer(state, store->empty_until_us);
+        set_due_time(state, store->empty_until_us);
     else
         check_result = check_store(store, state);
 
@@ -572,7 +592,7 @@ static void set_awaited_job(wait_state *state)
 
 static int run_wait(pgsql_store *store, const jobq_wait *params)
 {
-    wait_state state = {.params = params, .end_us = INT64_MAX, .due_us = INT64_MAX};
+    wait_state state = {.params = params, .timeout_at_us = INT64_MAX, .due_us = INT64_MAX};
     int rc = jobq__pgsql_enter(store);
 
     if (rc < 0)
@@ -582,7 +602,8 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
         jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
         (int64_t)jobq__hash64(0, state.job_key, strlen(state.job_key));
     if (params->timeout_ms >= 0)
-        state.end_us = jobq__clock_mono_us() + jobq__min(params->timeout_ms, MAX_WAIT_MS) * 1000;
+        state.timeout_at_us =
+            jobq__clock_mono_us() + jobq__min(params->timeout_ms, MAX_WAIT_MS) * 1000;
     rc = start_listening(store);
     if (rc == 0)
         rc = wait_loop(store, &state);

@@ -80,9 +80,9 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
 /* ---- lease.c: what is needed to recover a dead worker's jobs --------------------------------- */
 
 /* Pipelines one script per queue to store which jobs are running, and returns the number of
- * scripts. *complete_out is false if no job is running, or if the queue of one is unknown. */
+ * scripts. *covers_all_out is false if no job is running, or if the queue of one is unknown. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
-                                   bool *complete_out);
+                                   bool *covers_all_out);
 /* Pipelines a script that stores in which queues the worker may have jobs. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms);
 

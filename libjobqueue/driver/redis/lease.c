@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Renews and ends worker leases, and lists a worker's reserved jobs. A lease is the time for which
- * a worker may keep its jobs without a heartbeat. A worker has a separate lease in each of its
- * queues, because on a Cluster the queues may be on different servers. Those queues are listed in
- * the Redis set :worker_queues:ID, and in memory in store->local.queues.
+ * Renews and ends worker leases. A lease is the time for which a worker may keep its reserved jobs
+ * without a heartbeat. A worker has a separate lease in each of its queues, because on a Cluster
+ * the queues may be on different servers. Most operations therefore run one Lua script per queue.
  *
- * A token identifies one delivery of a job. The running list has the tokens of the reserved jobs
- * that the worker has started. If the lease expires, these jobs count as crashed.
- *
- * jobq__redis_visit_queues() runs a script on each queue in one round trip, with one callback that
- * adds the script and one that reads its reply.
+ * The sections are: the running list, the queues of a worker, renewing, deregistering, and listing
+ * reserved jobs. A function named add_* only appends commands to the pipeline, which is sent later.
  */
 #include "driver/redis/exchange.h"
 #include "driver/watch.h"
 #include "util/error.h"
 
 /* ---- the running list ------------------------------------------------------------------------ */
+
+/* A worker reserves some jobs before it can start them. If its lease expires, only those that it
+ * has started should count as crashed. It therefore stores their tokens, the "running list".
+ *
+ * A token identifies one delivery of a job by the Redis stream that holds the job, its entry in
+ * that stream, and the number of times that the entry was delivered. */
 
 /* Appends the tokens that belong to `queue` to the scratch buffer, each as
  * "stream:entry id:delivery count ". A token has only a hash of its queue's name. */
@@ -46,10 +48,13 @@ static size_t count_running_in_queue(const jobq_exchange *exchange, jobq_slice q
 
 /* Stores the running list as part of an exchange, the store call that sends the outcomes of jobs
  * (`settle`) and fetches new jobs. Pipelines one script for each queue that has running jobs, and
- * returns the number of scripts. *complete_out is false if the list is empty, or has a job whose
- * queue this connection does not know. */
+ * returns the number of scripts.
+ *
+ * Some jobs may start only once they are in the stored list, so *covers_all_out says whether the
+ * scripts cover the whole list. It is false if the list is empty, or has a job whose queue this
+ * connection does not know. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
-                                   bool *complete_out)
+                                   bool *covers_all_out)
 {
     const rds_names *queues = &store->local.queues;
     size_t scripts = 0, covered = 0;
@@ -74,11 +79,14 @@ size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchan
         jobq__redis_add_buf(&store->conn, &store->scratch);
         scripts++;
     }
-    *complete_out = scripts > 0 && covered >= exchange->running_count;
+    *covers_all_out = scripts > 0 && covered >= exchange->running_count;
     return scripts;
 }
 
 /* ---- the queues of a worker ------------------------------------------------------------------ */
+
+/* The queues in which a worker may have a lease are listed in the Redis set :worker_queues:ID, and
+ * in memory in store->local.queues. */
 
 /* Pipelines a script that adds store->local.queues to :worker_queues:ID, and schedules a check of
  * those queues for when the lease would expire. */
@@ -93,7 +101,8 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
         jobq__redis_add_slice(&store->conn, queues->names[i]);
 }
 
-/* Pipelines `command {prefix}<suffix><worker>`. The key is the first of `argc` arguments. */
+/* Pipelines a command on one of the worker's keys, such as `DEL {prefix}:worker:ID` for the suffix
+ * ":worker:". The key is the first of `argc` arguments, and the caller adds the others. */
 static void add_worker_command(rds_store *store, const char *command, const char *suffix,
                                jobq_slice worker, size_t argc)
 {
@@ -120,8 +129,15 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
 
 /* ---- renewing -------------------------------------------------------------------------------- */
 
-/* Pipelines the update of what monitoring shows about the worker. Without a host, the stored
- * description is kept. */
+/* A renewal is one pipeline: register_worker.lua, track_worker.lua, and renew.lua for each queue.
+ * jobq__redis_visit_queues() sends it with the help of three callbacks (an rds_visitor):
+ *
+ * - add_script pipelines the script for one queue, visit->queues[0].
+ * - read_earlier gets the replies to what was already in the pipeline, here the first two scripts.
+ * - read gets the reply for one queue. */
+
+/* Pipelines the update of what monitoring shows about the worker. The description (host, queues,
+ * pid and so on) is optional: if renewal->host is absent, the stored one is kept. */
 static void add_worker_description(rds_store *store, const jobq_renewal *renewal)
 {
     enum { LEASE_ARGS = 3, DESCRIPTION_ARGS = 8 };
@@ -146,7 +162,7 @@ static void add_worker_description(rds_store *store, const jobq_renewal *renewal
 
 typedef struct {
     jobq_renewal *renewal;
-    bool expired;
+    bool expired; /* the result: the lease had expired in some queue */
 } renewal_state;
 
 static void add_renew_script(const rds_visit *visit)
@@ -173,6 +189,7 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
     /* This number changes with every pause, resume, restart or cancel request. */
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
     state->renewal->reserved = 0; /* read_renew_reply adds the jobs of each queue */
+    /* track_worker.lua reports whether store-wide maintenance is more than a minute overdue. */
     store->maintenance_overdue = replies[TRACK_WORKER]->integer != 0;
 }
 
@@ -180,7 +197,7 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
 static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;
-    rds_iter iter = {reply, 1}; /* skips the server's time */
+    rds_iter iter = {reply, /* position, after the server's time */ 1};
     const int64_t reserved = jobq__redis_next_bounded(&iter);
     const bool had_expired = jobq__redis_next_int(&iter);
 
@@ -274,6 +291,7 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 
+    /* `local` is what this handle remembers about the worker, or NULL if it has not served it. */
     if (rc == 0 && !local)
         rc = load_worker_queues(store, worker);
     rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, queues, &check);
@@ -287,15 +305,16 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
     return delete_worker_keys(store, worker);
 }
 
-static bool is_idle(const jobq_watch *watch, jobq_slice queue)
+static bool is_watched_without_work(const jobq_watch *watch, jobq_slice queue)
 {
     const size_t i = jobq__watch_find(watch, queue);
 
     return i < watch->count && !watch->has_work[i];
 }
 
-/* A worker that serves many queues asks which of them have work, and `watch` has the answer. This
- * ends its lease in the other queues, unless it holds jobs there, so that it has fewer to renew. */
+/* Ends the worker's lease in the queues that have no work, so that a worker with very many queues
+ * has fewer leases to renew. `watch` says which queues have work (driver/watch.h). The script keeps
+ * the lease in a queue where the worker still holds jobs. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {
     const rds_names *queues = &store->local.queues;
@@ -308,21 +327,21 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
         return jobq__error_nomem();
 
     for (size_t i = 0; i < queues->count; i++) {
-        if (!is_idle(watch, queues->names[i]))
+        if (!is_watched_without_work(watch, queues->names[i]))
             continue;
         jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, &queues->names[i], 1, /* argc */ 3);
         jobq__redis_add_slice(&store->conn, watch->worker);
         jobq__redis_add_int(&store->conn, /* dry run */ false);
         /* Also keep an expired lease whose jobs were requeued, so that the next renewal can tell
          * the worker that it has lost them. */
-        jobq__redis_add_int(&store->conn, true);
+        jobq__redis_add_int(&store->conn, /* keep if expired */ true);
     }
     rc = jobq__redis_flush(store, &was_kept, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
 
     for (size_t i = 0; i < queues->count; i++)
-        if (is_idle(watch, queues->names[i]))
+        if (is_watched_without_work(watch, queues->names[i]))
             has_left[i] = was_kept[next_reply++]->integer == 0;
 
     /* This runs backwards, because the last queue takes the place of a removed one. */
@@ -367,7 +386,8 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     record->token = jobq__redis_token(&token);
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
-    record->priority = token.stream % RDS_PRIORITIES; /* each priority has two streams */
+    /* Each priority has two streams. Those of priority 3 are numbered 3 and 13. */
+    record->priority = token.stream % RDS_PRIORITIES;
     record->state = JOBQ_RESERVED;
     return record->id.p && record->queue.p ? 0 : jobq__error_nomem();
 }

@@ -45,13 +45,13 @@ int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force)
     int rc;
 
     /* A bulk push need not look up again that its queue has no limit. */
-    if (queue == store->unlimited_queue)
+    if (queue == store->unlimited_queue_id)
         return 0;
     rc = jobq__sqlite_select(store, SQL_GET_CAPACITY, ARGS(INTEGER(queue)), row, COLUMNS);
     if (rc < 0)
         return rc;
     if (row[CAPACITY] <= 0) {
-        store->unlimited_queue = queue; /* valid while this transaction has the write lock */
+        store->unlimited_queue_id = queue; /* valid while this transaction has the write lock */
         return 0;
     }
 

@@ -170,9 +170,9 @@ enum { RESERVE_CHECK_FRAMES = 64 };
  * grown or shrunk by RESERVE_CHECK_FRAMES since the last check. */
 static void grow_reserve_file_if_due(sqlite_store *store)
 {
-    if (abs(store->wal_frames - store->reserve_checked_at) < RESERVE_CHECK_FRAMES)
+    if (abs(store->wal_frames - store->reserve_checked_frames) < RESERVE_CHECK_FRAMES)
         return;
-    store->reserve_checked_at = store->wal_frames;
+    store->reserve_checked_frames = store->wal_frames;
     jobq__sqlite_grow_reserve_file(store);
 }
 
@@ -181,7 +181,7 @@ static void grow_reserve_file_if_due(sqlite_store *store)
 static void reset_reserve_check(sqlite_store *store)
 {
     store->wal_frames = -RESERVE_CHECK_FRAMES;
-    store->reserve_checked_at = store->wal_frames;
+    store->reserve_checked_frames = store->wal_frames;
 }
 
 /* ---- connecting ------------------------------------------------------------------------------ */

@@ -148,7 +148,7 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
 static int take_capacity(sqlite_store *store, const jobq_push *item, int64_t queue,
                          entry_range *pending)
 {
-    const bool is_known_unlimited = queue == store->unlimited_queue;
+    const bool is_known_unlimited = queue == store->unlimited_queue_id;
     const int rc = is_known_unlimited ? 0 : flush_entries(store, pending);
 
     return rc < 0 ? rc : jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);

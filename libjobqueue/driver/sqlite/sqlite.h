@@ -10,6 +10,7 @@
  * again because its worker's lease has expired. A "blocked" job waits for a concurrency or rate
  * limit.
  *
+ * An integer parameter `seq`, `queue` or `worker` is the primary key of a job, queue or worker.
  * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
@@ -46,8 +47,11 @@ typedef struct sqlite_store {
     /* The list of open stores, for the fork handlers. `link` is the address of the pointer to this
      * one. */
     struct sqlite_store *next, **link;
+
+    /* The database, its write-ahead log (WAL), the index of that log, and the reserve file (see
+     * "Disk space" below). */
     char *path, *wal_path, *shm_path, *reserve_path, *directory;
-    bool migrate, full_sync; /* from the DSN */
+    bool migrate, full_sync; /* options: create or upgrade the schema; fsync each commit */
     int64_t timeout_ms;
     char boot_id[37]; /* the UUID of the current boot; leases from earlier boots have expired */
 
@@ -63,9 +67,9 @@ typedef struct sqlite_store {
     int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 
     /* Disk space. The reserve is a file that is deleted to make room on a full disk (space.c). */
-    uint64_t free_bytes;    /* when the current write transaction began */
-    int wal_frames;         /* the length of the WAL after this connection's last commit */
-    int reserve_checked_at; /* wal_frames when the size of the reserve was last checked */
+    uint64_t free_bytes;        /* free disk space at the start of the write transaction */
+    int wal_frames;             /* the length of the WAL after this connection's last commit */
+    int reserve_checked_frames; /* wal_frames when the size of the reserve was last checked */
 
     /* The current call. */
     int in_use;          /* atomic: a call is in progress */
@@ -75,8 +79,8 @@ typedef struct sqlite_store {
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
      * deleted. */
-    bool defer_checkpoint;   /* avoid a WAL checkpoint after the commit, to keep latency low */
-    int64_t unlimited_queue; /* a queue that is known to have no capacity limit; 0 = none */
+    bool defer_checkpoint;      /* avoid a WAL checkpoint after the commit, to keep latency low */
+    int64_t unlimited_queue_id; /* a queue that is known to have no capacity limit; 0 = none */
     sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
     size_t queue_cache_insertions;
 
@@ -114,28 +118,37 @@ int jobq__sqlite_leave(sqlite_store *store, int rc);
 /* A file system type and its suitability for the database. */
 typedef struct {
     const char *name, *advice; /* either may be NULL */
-    uint32_t magic;
+    uint32_t magic;            /* the type as statfs() reports it */
     int severity; /* as `jobqueue doctor` reports it; at "problem", the store does not open */
 } sqlite_file_system;
 /* Returns the file system of the database's directory, or NULL with errno set. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
+
 /* Returns the permission bits that let everyone who can write to the store's directory use its
  * files too: 0060 for a directory with mode 0775. If the result is not 0, the optional *group_out
  * is the directory's group. */
 mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_prepare_file(sqlite_store *store, bool create);
+
+/* Someone may delete or replace the file while it is open. The first function records which file is
+ * at the path, and the second returns whether it is still there. */
 int jobq__sqlite_remember_inode(sqlite_store *store);
+bool jobq__sqlite_is_same_file(const sqlite_store *store);
 /* Deletes the -wal and -shm files if their database was deleted, emptied or replaced. */
 void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store);
+
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store); /* UINT64_MAX if unknown */
-bool jobq__sqlite_is_same_file(const sqlite_store *store);   /* not deleted or replaced since */
-/* Registers the VFS on first use and returns its name. */
+/* Returns the name of the driver's VFS (SQLite's file access layer), and registers it on first use.
+ * Unlike the default VFS, it is safe beside another copy of SQLite in the same process. */
 const char *jobq__sqlite_vfs(void);
 /* Whether an open connection uses the -shm file for a database that is no longer at the path. */
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode);
 
 /* ---- space.c --------------------------------------------------------------------------------- */
+
+/* SQLite needs free space even to delete jobs. The "reserve file" occupies some space in advance,
+ * and is deleted when the disk is nearly full. It has nothing to do with reserving jobs. */
 
 /* Sets store->free_bytes, after deleting the reserve file if less than its size is free. */
 void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store);
@@ -148,8 +161,11 @@ int jobq__sqlite_require_disk_space(sqlite_store *store);
 
 /* Translates the connection's last error. `activity` is a phrase such as "pushing a job". */
 int jobq__sqlite_error(sqlite_store *store, const char *activity);
+/* Reports "sqlite: PATH: problem". `code` is a JOBQ_E* value, `flags` may include JOBQ__RETRYABLE,
+ * and `native` is the underlying error number. */
 int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
                             const char *problem);
+/* Reports that the file was deleted or replaced, and marks the connection as broken. */
 int jobq__sqlite_file_replaced_error(sqlite_store *store, int native);
 int jobq__sqlite_constraint_error(void); /* an insert violated an index that is not the driver's */
 
@@ -168,7 +184,8 @@ typedef struct {
 #define INTEGER(value) jobq__sql_integer(value)
 #define STRING(slice) jobq__sql_string(slice)
 #define BLOB(slice) jobq__sql_blob(slice)
-/* The two parameters with which a query decides whether a lease has expired (lease.c). */
+/* Leases are timed by the uptime, which never jumps. A query therefore needs these two parameters
+ * to decide whether a lease has expired (lease.c). */
 #define BOOT_AND_UPTIME(store) jobq__sqlite_boot_id(store), INTEGER(jobq__clock_boot_ms())
 
 static inline jobq_param jobq__sqlite_boot_id(const sqlite_store *store)
@@ -177,7 +194,7 @@ static inline jobq_param jobq__sqlite_boot_id(const sqlite_store *store)
 }
 
 typedef struct {
-    jobq__sql_rows base;
+    jobq__sql_rows base; /* lets the code that all SQL drivers share read the rows */
     sqlite_store *store;
     sqlite3_stmt *stmt; /* NULL if the query could not be prepared */
 } sqlite_rows;
@@ -188,6 +205,7 @@ typedef struct {
 sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args args);
 int jobq__sqlite_next(sqlite_rows *rows);
 int jobq__sqlite_end_query(sqlite_rows *rows, int rc);
+
 /* Reads the first `count` columns of the first row. Returns 1, an error, or 0 if there is no row,
  * which leaves `values` unchanged. */
 int jobq__sqlite_select(sqlite_store *store, const char *sql, sqlite_args args, int64_t *values,
@@ -198,12 +216,14 @@ int jobq__sqlite_select_integer(sqlite_store *store, const char *sql, sqlite_arg
 /* Copies the first value into the batch. *value is absent if there is no row. */
 int jobq__sqlite_select_bytes(sqlite_store *store, const char *sql, sqlite_args args,
                               jobq_batch *out, jobq_slice *value);
+/* Runs a statement whose rows, if any, are not needed. */
 int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args);
 /* Runs a statement without caching it, and copies its first value to `out`, which stays unchanged
  * if there is none. Returns an SQLite result code and does not set the last error. */
 int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, size_t size);
 /* Copies a column into the batch. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
+/* Frees the cached prepared statements. */
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 
 /* ---- transaction.c --------------------------------------------------------------------------- */
@@ -218,6 +238,7 @@ int jobq__sqlite_end_transaction(sqlite_store *store, int rc);
 /* For an operation that is one transaction: enter and begin, then end it and leave. */
 int jobq__sqlite_enter_transaction(sqlite_store *store);
 int jobq__sqlite_leave_transaction(sqlite_store *store, int rc);
+/* Sets PRAGMA synchronous to FULL or NORMAL. */
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
 /* ---- slow_lock.c ----------------------------------------------------------------------------- */
@@ -233,18 +254,22 @@ int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
+/* Creates or upgrades the tables, if necessary. */
 int jobq__sqlite_migrate(sqlite_store *store);
+/* Fails if this library cannot use the schema's version. */
 int jobq__sqlite_check_schema(sqlite_store *store);
 /* Deletes what an application's ANALYZE has recorded about the queue's tables. Their sizes vary so
  * fast that statistics mislead the query planner. After a failure, a later call tries again. */
 void jobq__sqlite_discard_statistics(sqlite_store *store);
-/* Checks the schema's version for `jobqueue doctor`. Returns as jobq__schema_diagnose does. */
+/* For `jobqueue doctor`: returns 1 if the schema is current. Otherwise it adds a finding to the
+ * report and returns 0, or returns an error. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);
 
 /* ---- job.c: helpers that several operations share -------------------------------------------- */
 
 /* Looks up a queue's id, inserting the queue if `create` is set. *id_out is 0 if not found. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out);
+
 /* The table of a new index entry. ENTRY_READY selects jobqueue_blocked instead for a job that has
  * yet to pass its limits. */
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
@@ -253,10 +278,13 @@ int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq);
 /* Makes a job ready or blocked if it is delayed. */
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms);
 int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq); /* with its index entry */
-int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
-                             jobq_slice entry); /* may be absent */
+
+/* Appends an entry to the job's history, and trims that. Does nothing if entry.p is NULL. */
+int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry);
+/* Gives up the job's unique key, so that another job can have it. */
 int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq);
-/* Deletes a job that has no index entry. `event` and `data` are as in sqlite_change. */
+/* Deletes a job that has no index entry. If it belongs to a batch or chain, `event` and `data` (its
+ * result, or NO_DATA) are reported in the journal, which is described below. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event,
                             jobq_slice data);
 #define NO_DATA jobq__slice(NULL, 0)
@@ -286,9 +314,13 @@ int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq);
 /* If the system clock was set back, raises available_at of jobs that are about to be blocked, so
  * that they do not overtake the blocked jobs of their group. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq);
+/* Makes a job wait until the coordinator admits it. */
 int jobq__sqlite_block(sqlite_store *store, int64_t seq); /* the job must have a group */
+/* Lets up to admission->count blocked jobs of a group run. */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms);
+
+/* Reads the oldest journal entries, and the number of newly blocked jobs in each group. */
 int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params);
 /* Deletes the journal entries that the coordinator has processed, and appends its new ones. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit);
@@ -308,7 +340,8 @@ int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, i
 /* lanes.c. Moves a job to another list of blocked jobs (a lane), unless it has changed since the
  * coordinator read it. */
 int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move);
-/* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
+/* unique.c. Pushes an item that is to replace the job with the same unique key. That job is
+ * overwritten, or if it has started, the item waits for it. Sets the item's output fields. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
 /* attachments.c. Attachments are a job's key-value pairs, such as its intermediate results. The
@@ -326,7 +359,7 @@ int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force);
 /* An "exchange" is a worker's main transaction. It settles finished jobs (records their outcomes)
  * and reserves new ones. */
 
-/* lease.c */
+/* lease.c. What the store knows about a worker. */
 typedef struct {
     int64_t key;  /* the primary key of the worker's record, or 0 if it has none */
     bool alive;   /* its lease is valid */
@@ -340,12 +373,14 @@ int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease
 int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                jobq_exchange *exchange);
 
-/* reserve.c */
+/* reserve.c. Reserves up to exchange->want jobs for the worker. */
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker);
-/* settle.c */
+/* settle.c. Stores one job's outcome. If the worker no longer holds the job, it only sets
+ * settlement->result to JOBQ_ELEASE. */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
                         int64_t now_ms);
-/* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
+/* kv.c. Fills exchange->status, which tells the worker for which queues the coordinator must run.
+ * `reserved` is the number of jobs that the exchange has reserved. */
 int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
 /* control.c. Reads the counter by which workers notice pauses, restarts and cancel requests. */
 int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out);

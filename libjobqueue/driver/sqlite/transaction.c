@@ -38,7 +38,7 @@ static void roll_back(sqlite_store *store)
 static void reset_transaction_state(sqlite_store *store)
 {
     store->lock_acquired_us = 0;
-    store->unlimited_queue = 0;
+    store->unlimited_queue_id = 0;
     store->queue_cache_insertions = 0;
 }
 

@@ -1,28 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * The life cycle of a child, the process that runs handlers: startup, main loop, recycling and
- * exit.
+ * The life cycle of a child, the process that runs handlers. A master process forks and supervises
+ * a pool of children, and a dispatcher process fetches their jobs. They communicate through shared
+ * memory (ipc/shm.h): a "slot" for each child, and a "control block" for the whole pool.
  *
- * The language binding drives the loop by calling jobq_worker_next (jobq__child_next here). Each
- * call returns one "step": a job to run, an event for the listeners, or the order to stop. No
- * library frame is therefore on the stack while a handler runs.
+ * The language binding (PHP or Python) drives the child's main loop, so that no library frame is on
+ * the stack while a handler runs:
  *
- * The master process forks and supervises the child. The dispatcher process sends it jobs and
- * events as messages, through a ring buffer in the child's slot (its area of shared memory, see
- * ipc/shm.h). The dispatcher may revoke (take back) a job until the child starts it. Processes
- * forked by a handler must not touch the slot.
+ *     jobq__child_begin    right after the fork
+ *     jobq__child_next     repeatedly; returns one "step": a job to run, an event for the
+ *                          application's listeners, or the order to stop
+ *     jobq__child_finish   exits
  *
- * The control block is the part of the shared memory that concerns the whole pool of children.
- *
- * As in Laravel, the event `looping` precedes each job and repeats while there are none. Its
- * listeners can veto new jobs, for example in maintenance mode. worker->loop holds that state.
- *
- * A child that reaches a limit is recycled: it sets slot->retiring, exits after its running jobs,
- * and is replaced by the master.
- *
- * Other processes wake the child by incrementing slot->wakeup. The child reads that counter into
- * `seen` before it looks for work, and sleeps only while the counter still has that value. It
- * therefore misses no wakeup.
+ * The sections are: waking other processes, recycling, the job ring, events between jobs, taking a
+ * message, waiting, one step (jobq__child_next), exiting, and the setup right after the fork.
  */
 #include "worker/child/child.h"
 
@@ -78,7 +69,8 @@ void jobq__child_wake_master(const jobq_worker *worker)
         jobq__wake_master(&worker->shared);
 }
 
-/* Sleeps briefly while the dispatcher catches up. Returns false if it has shut down. */
+/* Sleeps briefly while the dispatcher makes room in a full buffer. Returns false if it has shut
+ * down. `seen` is the value of slot->wakeup before the caller looked for room (see "waiting"). */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_done))
@@ -88,6 +80,12 @@ bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
     exit_if_master_died(worker);
     return true;
 }
+
+/* ---- recycling ------------------------------------------------------------------------------- */
+
+/* A child that reaches a limit on memory, jobs or time is recycled: it sets slot->retiring, exits
+ * after its running jobs, and is replaced by the master. The limits are among the worker's options,
+ * worker->run_conf->s, where 0 means no limit. */
 
 void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...)
 {
@@ -123,8 +121,6 @@ void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_
         jobq__child_recycle(worker, "application code left the process in an unknown state");
 }
 
-/* ---- recycling ------------------------------------------------------------------------------- */
-
 /* Tells the master that this child will be recycled soon, so that it forks the replacement now.
  * This is skipped if the option recycle_scope covers the whole pool. Recycling then serves to load
  * newly deployed code, which a replacement that starts early could miss. */
@@ -136,7 +132,7 @@ static void request_early_replacement(const jobq_worker *worker)
 }
 
 /* Recycles the child if it has grown by more than the memory limit, and returns whether it has. */
-static bool recycle_if_grown(const jobq_worker *worker)
+static bool recycle_if_over_memory_limit(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     const int64_t limit_mb = worker->run_conf->s.recycle_memory_mb;
@@ -175,7 +171,7 @@ static void recycle_if_at_job_limit(const jobq_worker *worker)
 }
 
 /* Recycles the child if it has reached recycle_time, and returns whether it has. */
-static bool recycle_if_old(const jobq_worker *worker, int64_t now_ms)
+static bool recycle_if_at_time_limit(const jobq_worker *worker, int64_t now_ms)
 {
     const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
 
@@ -196,6 +192,8 @@ void jobq__child_announce_job_limit(const jobq_worker *worker)
         request_early_replacement(worker);
 }
 
+/* Reopens stdout and stderr if a job has closed them. Recycles the child if either was closed or
+ * redirected, because the output of later jobs could be lost. */
 void jobq__child_restore_stdio(jobq_worker *worker)
 {
     static const char reason[] = "a job closed or redirected standard output or standard error";
@@ -216,15 +214,16 @@ static bool is_halfway_to_max_memory(const struct jobq__child *child, int64_t ma
 void jobq__child_recycle_if_at_limit(jobq_worker *worker, int64_t now_ms)
 {
     const jobq__settings *limits = &worker->run_conf->s;
-    const bool recycled = recycle_if_grown(worker);
+    const bool recycled = recycle_if_over_memory_limit(worker);
 
     if (!recycled && is_halfway_to_max_memory(worker->child, limits->max_memory_mb))
         jobq__child_recycle(worker, "it has grown halfway to max_memory");
     recycle_if_at_job_limit(worker);
-    recycle_if_old(worker, now_ms);
+    recycle_if_at_time_limit(worker, now_ms);
 }
 
-/* Runs on the first step, after the child.started listeners. */
+/* Records the initial state with which the checks above compare, and tells the dispatcher that this
+ * child accepts jobs. Runs on the first step, after the `child.started` listeners. */
 static void complete_startup(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
@@ -234,7 +233,7 @@ static void complete_startup(jobq_worker *worker)
     jobq__memory_start(&child->memory, worker->run_conf->s.recycle_memory_mb * 1024);
     if (worker->run_conf->s.max_memory_mb)
         child->initial_resident_kb = jobq__os_resident_kb();
-    jobq__trace_install(worker);
+    jobq__trace_install(worker); /* records a stack trace at a crash or kill */
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
     atomic_store(&worker->shared.control_block->child_started, 1);
@@ -242,7 +241,11 @@ static void complete_startup(jobq_worker *worker)
     jobq__child_wake_dispatcher(worker);
 }
 
-/* ---- the step API ---------------------------------------------------------------------------- */
+/* ---- the job ring ---------------------------------------------------------------------------- */
+
+/* The dispatcher sends jobs and events as messages through the ring buffer slot->jobs. It may
+ * revoke (take back) a job until the child starts it. The message of a revoked job stays in the
+ * ring, and the child skips it. */
 
 /* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
 static bool may_start_jobs(const jobq_worker *worker)
@@ -271,12 +274,18 @@ static bool is_assigned_job(const jobq__slot *slot, const jobq__job_message *mes
            jobq__slot_delivery_state(slot, message->delivery_number) == JOBQ__ASSIGNED;
 }
 
+/* ---- events between jobs --------------------------------------------------------------------- */
+
+/* As in Laravel, the child emits the event `looping` before each job, and periodically while there
+ * are none. Its listeners can veto (refuse) new jobs, for example in maintenance mode. If a
+ * listener fails, the child backs off and takes no jobs either. worker->loop holds that state. */
+
 /* Tells the dispatcher whether a `looping` listener has refused new jobs or has failed. */
 static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
     const jobq__loop *loop = &worker->loop;
-    uint32_t veto = 0;
+    uint32_t veto = 0; /* accepts jobs */
 
     if (loop->backing_off)
         veto = JOBQ__VETO_FAILED;
@@ -314,6 +323,8 @@ static int next_idle_event(jobq_worker *worker, jobq_event **event_out)
         return 0;
     return jobq__loop_idle(worker, &worker->child->event, event_out);
 }
+
+/* ---- taking a message from the ring ---------------------------------------------------------- */
 
 /* Makes the message, which ends at `cursor`, the current one. Returns a JOBQ_STEP_* value, an error
  * code, or 0 if the message must be skipped. */
@@ -374,9 +385,15 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
     }
 }
 
-/* For a child that runs an event loop: asks to be woken through the slot's pipe. Returns true if
- * the child may now wait. Returns false if it was woken since it read `seen`, and must look for
- * work again. */
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Other processes wake the child by incrementing slot->wakeup. The child reads that counter into
+ * `seen` before it looks for work, and sleeps only while the counter still has that value. It
+ * therefore misses no wakeup. */
+
+/* A child that runs an event loop, such as asyncio's, cannot sleep here. It asks to be woken
+ * through the slot's pipe, which that loop watches. Returns true if the child may now wait. Returns
+ * false if it was woken since it read `seen`, and must look for work again. */
 static bool begin_fd_wait(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
@@ -433,6 +450,8 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
         hooks->idle_leave(hooks->user_data);
 }
 
+/* ---- one step -------------------------------------------------------------------------------- */
+
 /* Checks that the previous step is complete and releases its resources. */
 static int end_previous_step(jobq_worker *worker)
 {
@@ -440,7 +459,8 @@ static int end_previous_step(jobq_worker *worker)
 
     if (jobq__worker_is_forked(worker))
         return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
-    if (child->running && child->exclusive) /* only async jobs may run alongside others */
+    /* Only async jobs may run alongside others. Any other job is `exclusive`. */
+    if (child->running && child->exclusive)
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
     jobq__hook_close(worker); /* in case the step ran a `failed` callback */
@@ -515,7 +535,7 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
         step = next_idle_event(worker, event_out);
         if (step != 0)
             return step;
-        if (recycle_if_old(worker, jobq__clock_mono_ms()))
+        if (recycle_if_at_time_limit(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
         jobq__child_close_connections(worker, CONNECTION_IDLE_MS);
         if (wait)
@@ -550,6 +570,8 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_wakeups[worker->slot][0];
 }
 
+/* ---- exiting --------------------------------------------------------------------------------- */
+
 /* Whether a handler was interrupted, for example by its timeout, or one of the application's
  * database connections could not be rolled back. */
 static bool may_have_open_transaction(const jobq_worker *worker)
@@ -577,6 +599,8 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
     return roll_back;
 }
 
+/* Exits with 0, with 1 if the startup never completed, or with 255 in the middle of a job. A
+ * process that a handler has forked exits at once, because it must not touch the slot. */
 _Noreturn void jobq__child_finish(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
@@ -678,7 +702,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
-    atomic_store(&child->slot->runs_used, 1); /* of the slot's table of running jobs */
+    atomic_store(&child->slot->runs_used, 1); /* entries in use in its table of running jobs */
     jobq__signals_child(worker->callbacks.interrupt, worker->callbacks.user_data);
 }
 

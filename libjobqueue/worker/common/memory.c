@@ -16,9 +16,9 @@
 #include "util/platform.h"
 
 enum {
-    CHECK_INTERVAL_US = 100,
-    MEASUREMENT_MAX_AGE_US = 250000,
-    FAR_BELOW_LIMIT_MAX_AGE_US = 5000000
+    MIN_CHECK_INTERVAL_US = 100,         /* a check this soon after another repeats its result */
+    MEASUREMENT_MAX_AGE_US = 250000,     /* how long a measurement may be reused */
+    FAR_BELOW_LIMIT_MAX_AGE_US = 5000000 /* likewise, if is_far_below_limit() */
 };
 
 static int64_t pages_to_kb(int64_t pages)
@@ -27,8 +27,10 @@ static int64_t pages_to_kb(int64_t pages)
 }
 
 /* Whether the peak resident size, an upper bound for private memory, is below half of the limit.
- * That size omits hugetlbfs pages, so the caller still measures now and then. macOS reports it in
- * bytes instead of KB, so the result there is in practice false, which only costs time. */
+ * That size omits hugetlbfs pages, so the caller still measures now and then.
+ *
+ * macOS reports the size in bytes instead of KB. The result there is in practice false, which only
+ * leads to more measurements. */
 static bool is_far_below_limit(const struct rusage *usage, int64_t limit_kb)
 {
     return usage->ru_maxrss > 0 && usage->ru_maxrss < limit_kb / 2;
@@ -38,13 +40,15 @@ static bool is_far_below_limit(const struct rusage *usage, int64_t limit_kb)
  * figures, because each misses one kind of growth:
  * - Page faults cover copy-on-write, which adds a private page but not to the resident size.
  * - The resident size covers huge pages, where a single fault maps many pages. */
-static int64_t max_growth_kb(const jobq__memory_gauge *gauge, int64_t faults)
+static int64_t growth_upper_bound_kb(const jobq__memory_gauge *gauge, int64_t faults)
 {
     const int64_t mapped_kb = jobq__os_resident_kb() - gauge->resident_kb;
 
-    return pages_to_kb(faults - gauge->page_faults) + (mapped_kb > 0 ? mapped_kb : 0);
+    return pages_to_kb(faults - gauge->measured_faults) + (mapped_kb > 0 ? mapped_kb : 0);
 }
 
+/* Whether the last measurement is too old, or the process may have passed the limit since. The
+ * first check, at which checked_us is still 0, has no measurement to reuse. */
 static bool needs_measurement(const jobq__memory_gauge *gauge, int64_t now_us, int64_t faults,
                               int64_t limit_kb)
 {
@@ -52,9 +56,10 @@ static bool needs_measurement(const jobq__memory_gauge *gauge, int64_t now_us, i
         return true;
     if (faults == gauge->checked_faults)
         return false; /* memory does not grow without page faults */
-    return gauge->growth_kb + max_growth_kb(gauge, faults) > limit_kb;
+    return gauge->growth_kb + growth_upper_bound_kb(gauge, faults) > limit_kb;
 }
 
+/* Measures the initial size, unless there is no limit or an earlier call has done so. */
 void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
 {
     if (!limit_kb || gauge->measured_us)
@@ -70,13 +75,16 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
     struct rusage usage = {0};
     int64_t faults;
 
-    if (now_us - gauge->checked_us < CHECK_INTERVAL_US)
+    if (now_us - gauge->checked_us < MIN_CHECK_INTERVAL_US)
         return gauge->growth_kb;
 
     getrusage(RUSAGE_SELF, &usage);
     faults = usage.ru_minflt + usage.ru_majflt;
-    if (!gauge->checked_us) /* the first check */
+
+    /* The periods below count from the first check, however long ago the process started. */
+    if (!gauge->checked_us)
         gauge->measured_us = now_us;
+    /* Far below the limit, even the estimate is skipped. */
     if (is_far_below_limit(&usage, limit_kb) &&
         now_us - gauge->measured_us < FAR_BELOW_LIMIT_MAX_AGE_US) {
         gauge->checked_us = now_us;
@@ -85,7 +93,7 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
 
     if (needs_measurement(gauge, now_us, faults, limit_kb)) {
         gauge->measured_us = now_us;
-        gauge->page_faults = faults;
+        gauge->measured_faults = faults;
         gauge->resident_kb = jobq__os_resident_kb();
         gauge->growth_kb = jobq__os_private_kb() - gauge->initial_kb;
     }

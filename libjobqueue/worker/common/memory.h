@@ -15,7 +15,7 @@ typedef struct {
     int64_t initial_kb; /* the private memory of the loaded application */
 
     /* The last measurement: its time, its result, and the two cheaper figures at that time. */
-    int64_t measured_us, growth_kb, resident_kb, page_faults;
+    int64_t measured_us, growth_kb, resident_kb, measured_faults;
 
     /* The time and the page fault count at the last check; 0 before the first. */
     int64_t checked_us, checked_faults;

@@ -7,6 +7,9 @@
  * 2. lets scheduler/policy.c choose actions from that input, such as fetching or storing outcomes;
  * 3. executes them, and sleeps until it is woken or something is due.
  *
+ * Most of that work is done by the scheduler (worker/scheduler/), which holds the fetched jobs and
+ * the store connection. Start reading at run_iteration().
+ *
  * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. The
  * processes share memory (ipc/shm.h): a control block for the whole pool, and a slot per child,
  * through which the child receives jobs and returns results.
@@ -34,7 +37,7 @@
 
 enum {
     MASTER_CHECK_MIN_MS = 200,  /* minimum interval between checks of the master */
-    MASTER_CHECK_MAX_MS = 1000, /* maximum interval without event_fd */
+    MASTER_CHECK_MAX_MS = 1000, /* maximum interval without wakeup_or_death_fd */
     RUNNING_LIST_INTERVAL_MS = 1000,
     ORPHAN_TIMEOUT_MS = 5000 /* time allowed for storing outcomes after the master dies */
 };
@@ -44,10 +47,10 @@ typedef struct {
     jobq__autoscale autoscale;
     pid_t master_pid;
     bool master_died;
-    int64_t master_checked_ms, orphaned_ms;
+    int64_t master_checked_ms, master_died_ms;
     uint32_t stop_seen, paused_seen; /* the control block's values when this iteration began */
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
-    int event_fd;
+    int wakeup_or_death_fd;
     const int *log_pipes; /* carry the log to the master */
 } dispatcher_state;
 
@@ -138,9 +141,9 @@ static void stop_if_master_died(dispatcher_state *dispatcher)
     if (getppid() == dispatcher->master_pid)
         return;
     dispatcher->master_died = true;
-    dispatcher->orphaned_ms = scheduler->now_ms;
+    dispatcher->master_died_ms = scheduler->now_ms;
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
-                             /* number */ 0);
+                             /* number for the stop message */ 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->log_pipes);
     jobq__logger_error(
         scheduler->logger,
@@ -150,19 +153,21 @@ static void stop_if_master_died(dispatcher_state *dispatcher)
 static bool orphan_timeout_expired(const dispatcher_state *dispatcher)
 {
     return dispatcher->master_died &&
-           dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_TIMEOUT_MS;
+           dispatcher->scheduler->now_ms - dispatcher->master_died_ms >= ORPHAN_TIMEOUT_MS;
 }
 
 /* ---- one iteration --------------------------------------------------------------------------- */
 
-/* Whether the worker itself is neither stopping nor paused. Its queues may still be paused. */
+/* Whether the worker itself is neither stopping nor paused. Its queues may still be paused.
+ * input->control summarizes the requests to stop, restart and pause. */
 static bool is_active(const jobq__policy_input *input)
 {
     return input->control.stop == JOBQ__SHUTDOWN_NONE && !input->control.restart &&
            !input->control.paused;
 }
 
-/* Failure hooks (the `failed` callbacks of dead jobs) still run while all queues are paused. */
+/* Whether to give the children jobs. If all queues are paused, that is still necessary for "hooks",
+ * the internal jobs that run the `failed` callbacks of dead jobs. */
 static bool is_assigning(const jobq__policy_input *input)
 {
     return is_active(input) && (!input->control.all_paused || input->hooks.unfinished > 0);
@@ -184,11 +189,11 @@ static void collect_changes(dispatcher_state *dispatcher)
     jobq__results_handle_deaths(scheduler);
     jobq__control_end_expired_pauses(scheduler);
     jobq__scheduler_update_input(scheduler);
-    jobq__demand_refresh(scheduler);
+    jobq__demand_refresh(scheduler); /* computes how many jobs the children can take */
 }
 
-/* Passes events and fetched jobs to the children. Events go first, because a job may crash its
- * child. */
+/* Passes fetched jobs, and events for the application's listeners, to the children. Events go
+ * first, because a job may crash its child. */
 static void dispatch_to_children(jobq__scheduler *scheduler)
 {
     jobq__event_queue_deliver(scheduler);
@@ -197,6 +202,8 @@ static void dispatch_to_children(jobq__scheduler *scheduler)
      * to the store before they run, and the time at which to check the children again. */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
+
+    /* No jobs are assigned while the worker waits to retry a failed store call. */
     if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
         jobq__assign_jobs(scheduler);
         jobq__demand_refresh(scheduler);
@@ -204,9 +211,12 @@ static void dispatch_to_children(jobq__scheduler *scheduler)
     jobq__scheduler_update_input(scheduler);
 }
 
-/* A lease renewal also stores the list of running jobs, which count as crashed if this worker dies.
- * A stale list names a job that has not started after all and would be blamed wrongly, so it is
- * replaced at once. Other changes to the list bring the renewal forward at most once a second. */
+/* A lease renewal (the worker's heartbeat) also stores the list of running jobs, which count as
+ * crashed if this worker dies. This brings the next renewal forward:
+ *
+ * - at once if the stored list is "stale": it names a job that has not started after all, and that
+ *   would be blamed wrongly;
+ * - at most once a second for other changes to the list. */
 static void schedule_running_list_update(jobq__scheduler *scheduler)
 {
     if (scheduler->jobs->running_list_is_stale ||
@@ -219,6 +229,7 @@ static void schedule_running_list_update(jobq__scheduler *scheduler)
 static void publish_state(jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler);
+    /* The application has an outage while its listeners fail, so that no job can start. */
     const bool has_app_outage = jobq__outage_check_application(scheduler);
     const bool can_run_jobs =
         !has_app_outage && atomic_load(&scheduler->control_block->child_started);
@@ -266,7 +277,8 @@ static bool needs_death_handling(const jobq__child_state *child)
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
-    /* A live child either accepts jobs or has one of three reasons not to. */
+    /* A live child accepts jobs unless it has stopped reading them (`stuck`), waits to replace
+     * another child (`standby`), or is vetoed. */
     const bool was_live = child->accepts_jobs || child->stuck || child->standby || child->vetoed;
 
     return is_live != was_live ||
@@ -292,27 +304,28 @@ static bool has_pending_work(const dispatcher_state *dispatcher)
     return false;
 }
 
-/* Sleeps for at most actions->wait_ms, preferably on event_fd, which also reports the master's
- * death. Once the master is dead, event_fd is always readable, so the plain wakeup descriptor is
- * used. */
+/* Sleeps for at most actions->wait_ms. Once the master is dead, wakeup_or_death_fd is always
+ * readable, so the plain wakeup descriptor is used instead. */
 static void sleep_until_woken(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
-    int fd = dispatcher->event_fd >= 0 && !dispatcher->master_died ? dispatcher->event_fd : wakeup;
+    int fd = dispatcher->wakeup_or_death_fd >= 0 && !dispatcher->master_died
+                 ? dispatcher->wakeup_or_death_fd
+                 : wakeup;
     const bool must_poll_for_deaths = fd == wakeup;
     const int64_t wait_ms =
         must_poll_for_deaths ? jobq__min(actions->wait_ms, MASTER_CHECK_MAX_MS) : actions->wait_ms;
 
     jobq__scheduler_extend_watchdog(scheduler, wait_ms);
-    if (actions->wait_store)
+    if (actions->wait_store) /* also wake up when the store reports a job */
         jobq__scheduler_wait_store(scheduler, wait_ms, fd);
     else
         jobq__fd_wait(fd, wait_ms);
     jobq__fd_drain(wakeup);
 }
 
-static void wait_for_events(dispatcher_state *dispatcher, const jobq__actions *actions)
+static void wait_for_work(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
@@ -340,14 +353,14 @@ static bool run_iteration(dispatcher_state *dispatcher)
 
     jobq__policy_decide_actions(&scheduler->input, &actions);
     if (actions.requeue)
-        jobq__assign_revoke_all(scheduler);
+        jobq__assign_revoke_all(scheduler); /* takes unstarted jobs back from the children */
     jobq__scheduler_execute(scheduler, &actions, max_rescued_jobs(scheduler));
-    jobq__results_release(scheduler);
+    jobq__results_release(scheduler); /* frees the shared memory of the stored results */
     publish_state(scheduler);
 
     if (actions.finished || orphan_timeout_expired(dispatcher))
         return true;
-    wait_for_events(dispatcher, &actions);
+    wait_for_work(dispatcher, &actions);
     return false;
 }
 
@@ -377,7 +390,7 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
 
     dispatcher.scheduler = create_scheduler(worker, restarted, log_pipes);
     dispatcher.master_checked_ms = dispatcher.scheduler->now_ms;
-    dispatcher.event_fd =
+    dispatcher.wakeup_or_death_fd =
         jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], dispatcher.master_pid);
     while (!run_iteration(&dispatcher))
         ;

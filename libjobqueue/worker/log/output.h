@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * A non-blocking line writer with a bounded buffer. It leaves the descriptor's flags unchanged and
- * tolerates broken pipes and full disks. Lines that do not fit are dropped and counted.
+ * Writes the worker's log lines to a descriptor, a file or a callback without blocking, so that a
+ * slow reader, a broken pipe or a full disk cannot stop the worker.
+ *
+ * Lines are appended to a bounded buffer, which the caller flushes regularly. Lines that do not fit
+ * are dropped, and a later line says how many. The descriptor's flags are left unchanged. `mono_ms`
+ * is the current time on the monotonic clock.
  */
 #ifndef JOBQ_WORKER_LOG_OUTPUT_H
 #define JOBQ_WORKER_LOG_OUTPUT_H
@@ -12,47 +16,63 @@
 #include "util/fd.h"
 
 typedef struct jobq__output {
+    /* The buffer. */
     jobq__buf pending;        /* complete lines */
     size_t written;           /* bytes of `pending` already written */
     int64_t last_progress_ms; /* time of the last write, or when the buffer became non-empty */
-    /* The log file, which is reopened after rotation. NULL for a borrowed descriptor. */
+
+    /* The destination. `path` names a log file, which is reopened after rotation. It is NULL if the
+     * caller has supplied the descriptor. */
     const char *path;
     jobq__fd_identity identity; /* the device and inode of `fd` */
     int fd;
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
-    bool shared;  /* other workers write to the same file */
+    bool shared;  /* other workers write to it too, so a pipe is locked during each line */
     /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function callback;
     void *user_data;
+
+    /* What has happened so far. */
     int64_t dropped;    /* dropped lines not yet reported */
     bool is_midline;    /* the last write did not end with a newline */
     bool is_broken;     /* the last write failed, for example on a broken pipe or a full disk */
     int64_t checked_ms; /* last check for log rotation */
+
     /* Formats the notice about dropped lines, with its newline. NULL selects "N lines dropped". */
     void (*format_dropped)(void *user_data, jobq__buf *line, int64_t dropped);
     void *format_user_data;
 } jobq__output;
 
+/* ---- opening and closing --------------------------------------------------------------------- */
+
+/* Initialize a writer with one of these three. The caller keeps ownership of `fd` and `path`. */
 void jobq__output_init(jobq__output *out, int fd);
 void jobq__output_init_callback(jobq__output *out, jobq_line_function callback, void *user_data);
-int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed */
+int jobq__output_open(jobq__output *out, const char *path); /* returns 0 or an error code */
+/* Flushes, waiting briefly for a slow reader, and frees the writer's resources. */
+void jobq__output_close(jobq__output *out);
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
 /* Appends one line and adds the newline. */
 void jobq__output_line(jobq__output *out, const char *text, size_t n);
-/* Appends complete lines from another process. They are dropped if the buffer is over half full, so
- * check jobq__output_wait_ms first. */
-void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
-/* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
- * or the reader has read nothing for too long. */
-int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
+/* Writes as much as possible without blocking. */
+void jobq__output_flush(jobq__output *out, int64_t mono_ms);
 /* Whether there are bytes to write and the last write did not fail, so that it is worth waiting for
  * the descriptor to become writable. */
 bool jobq__output_is_pending(const jobq__output *out);
+
+/* ---- forwarding and backpressure ------------------------------------------------------------- */
+
+/* Appends complete lines that another process, such as a child, has printed. They are dropped if
+ * the buffer is over half full, which keeps room for this process's own lines. To avoid that, check
+ * jobq__output_wait_ms first. */
+void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
+/* Returns how long to hold back forwarded lines, so that the reader can catch up. Returns 0 if
+ * there is space, and also if waiting is pointless because the reader is gone or has stalled. */
+int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
 /* Returns whether more than half of the buffer is in use. If so, it first tries to make room by
  * writing, without blocking. */
 bool jobq__output_is_congested(jobq__output *out);
-/* Writes as much as possible without blocking. */
-void jobq__output_flush(jobq__output *out, int64_t mono_ms);
-/* Flushes, waiting briefly for a slow reader, and frees the writer's resources. */
-void jobq__output_close(jobq__output *out);
 
 #endif

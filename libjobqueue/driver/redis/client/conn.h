@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * One connection to a Redis server: pipelined commands, parsed replies and TLS. Deadlines are
- * milliseconds on the monotonic clock.
+ * One connection to a Redis server: pipelined commands, parsed replies and TLS.
  *
- * Commands are first collected in a buffer, the pipeline. They are then either sent with blocking
- * calls (jobq__redis_transact), or run as a non-blocking "request" (rds_request).
+ * Commands are first collected in a buffer, the pipeline, and then sent together:
+ *
+ *     jobq__redis_begin_command(conn, "GET", 1);
+ *     jobq__redis_add_string(conn, "some-key");
+ *     rc = jobq__redis_transact(conn, 1, &reply, deadline_ms);
+ *
+ * That call blocks. A pipeline can also run without blocking, as a "request" (rds_request), which
+ * is how connections are opened.
+ *
+ * Deadlines are milliseconds on the monotonic clock. Unless stated otherwise, an int result is 0 or
+ * an error code.
  */
 #ifndef JOBQ_DRIVER_REDIS_CONN_H
 #define JOBQ_DRIVER_REDIS_CONN_H
@@ -13,6 +21,8 @@
 #include <sys/types.h>
 
 #include "driver/driver.h"
+
+/* ---- replies --------------------------------------------------------------------------------- */
 
 typedef enum { RDS_STRING, RDS_STATUS, RDS_ERROR, RDS_INTEGER, RDS_ARRAY, RDS_NIL } rds_reply_type;
 
@@ -35,6 +45,7 @@ typedef struct {
     const rds_reply *array;
     size_t position;
 } rds_iter;
+
 bool jobq__redis_has_next(const rds_iter *iter);
 int64_t jobq__redis_next_int(rds_iter *iter);
 /* Like jobq__redis_next_int, but clamps the value to +/-JOBQ__REPLY_NUMBER_LIMIT, so that sums of
@@ -44,7 +55,9 @@ jobq_slice jobq__redis_next_string(rds_iter *iter);
 int64_t jobq__redis_next_time(rds_iter *iter);      /* converts a TIME reply to milliseconds */
 int64_t jobq__redis_to_int(const rds_reply *reply); /* 0 if it is not a number */
 
-typedef struct rds_tls rds_tls;
+/* ---- the state of a connection --------------------------------------------------------------- */
+
+typedef struct rds_tls rds_tls;                   /* one connection's TLS session */
 typedef struct rds_tls_settings rds_tls_settings; /* shared by the connections of a store */
 
 typedef struct {
@@ -59,7 +72,7 @@ enum { RDS_MAX_REQUESTS = 64, RDS_MAX_REQUEST_COMMANDS = 8 };
  * giving up on one that may only be slow. */
 typedef struct {
     enum { RDS_NO_REQUEST, RDS_CONNECTING, RDS_STARTING_TLS, RDS_SENDING, RDS_RECEIVING } stage;
-    short events; /* what the stage polls for */
+    short events; /* what the stage waits for: POLLIN or POLLOUT */
     rds_address address;
     struct addrinfo *resolved, *untried; /* the host's addresses, and the rest of that list */
     rds_tls_settings *tls;
@@ -68,24 +81,32 @@ typedef struct {
 } rds_request;
 
 typedef struct {
-    int fd; /* -1 = not connected */
-    rds_tls *tls;
+    int fd;       /* -1 = not connected */
+    rds_tls *tls; /* NULL without TLS */
+
     void *reader;      /* hiredis' redisReader */
     jobq__arena arena; /* holds the replies until the next round trip */
     bool arena_failed; /* the parser ran out of memory */
-    jobq__buf out;     /* pipelined commands, kept until their replies arrive */
-    size_t out_sent;   /* bytes of `out` already sent */
-    size_t *starts;    /* offset of each command in `out` */
-    size_t commands, commands_capacity;
+
+    jobq__buf out;                      /* pipelined commands, kept until their replies arrive */
+    size_t out_sent;                    /* bytes of `out` already sent */
+    size_t *starts;                     /* offset of each command in `out` */
+    size_t commands, commands_capacity; /* the used and allocated length of `starts` */
+
     rds_request request;
 } rds_conn;
 
-/* The reply parser (reply.c). It allocates the replies in conn->arena. */
+/* ---- parsing replies (reply.c) --------------------------------------------------------------- */
+
+/* A reader turns received bytes into replies, which it allocates in conn->arena. */
 void *jobq__redis_reader_new(rds_conn *conn); /* NULL if out of memory */
 void jobq__redis_reader_free(void *reader);
+/* Gives the reader n more bytes. Returns 0 or -1. */
 int jobq__redis_reader_feed(void *reader, const char *p, size_t n);
 /* Returns 1 for a reply, 0 if more input is needed, or -1 for a protocol or allocation error. */
 int jobq__redis_reader_next(void *reader, rds_reply **reply_out);
+
+/* ---- checking and closing connections -------------------------------------------------------- */
 
 static inline bool jobq__redis_same_address(const rds_address *a, const rds_address *b)
 {
@@ -93,20 +114,27 @@ static inline bool jobq__redis_same_address(const rds_address *a, const rds_addr
 }
 
 void jobq__redis_close_conn(rds_conn *conn); /* also discards pipelined commands and a request */
-void jobq__redis_free_conn(rds_conn *conn);
-bool jobq__redis_is_stale(rds_conn *conn); /* true if the server closed an idle connection */
+void jobq__redis_free_conn(rds_conn *conn);  /* closes it and frees its buffers, but not `conn` */
+bool jobq__redis_is_stale(rds_conn *conn);   /* true if the server closed an idle connection */
+
+/* ---- building the pipeline ------------------------------------------------------------------- */
 
 /* Starts a command with the space-separated `words`. The caller then adds `argc` arguments. An
  * allocation failure is reported when the pipeline is sent. */
 void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc);
+/* Each of these copies one argument into the current command. */
 void jobq__redis_add_arg(rds_conn *conn, const void *p, size_t n);
 void jobq__redis_add_slice(rds_conn *conn, jobq_slice slice); /* an absent slice becomes "" */
 void jobq__redis_add_buf(rds_conn *conn, const jobq__buf *buf);
 void jobq__redis_add_string(rds_conn *conn, const char *string);
 void jobq__redis_add_int(rds_conn *conn, int64_t n);
-/* Writes n in decimal so that it ends at `end`, and returns its start. */
+/* A cheap substitute for snprintf: writes n in decimal into the bytes before `end`, and returns the
+ * address of its first digit. */
 char *jobq__redis_format_backwards(char *end, uint64_t n);
 
+/* ---- sending and receiving ------------------------------------------------------------------- */
+
+/* Sends the part of the pipeline that has not been sent yet. */
 int jobq__redis_send(rds_conn *conn, int64_t deadline_ms);
 /* Reads n replies. Signals do not interrupt it. */
 int jobq__redis_receive(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
@@ -114,6 +142,7 @@ int jobq__redis_receive(rds_conn *conn, size_t n, rds_reply **replies, int64_t d
 int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
 /* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out);
+/* Empties the pipeline. Sending does not do that. */
 void jobq__redis_reset_pipeline(rds_conn *conn);
 
 /* ---- requests (request.c) -------------------------------------------------------------------- */
@@ -127,7 +156,8 @@ void jobq__redis_request_start(rds_conn *conn);
  * first, returns 0 and sets *index_out to n. */
 int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
                              size_t *index_out);
-/* Closes the connection, and returns JOBQ_ECONNECT with a message about the unfinished stage. */
+/* Gives up on a request that has taken too long. Closes the connection, and returns JOBQ_ECONNECT
+ * with a message about the unfinished stage. */
 int jobq__redis_request_time_out(rds_conn *conn);
 /* Turns an I/O error or a timeout into JOBQ_ECONNECT, and returns other results unchanged. */
 int jobq__redis_as_connect_error(int rc);
@@ -139,12 +169,17 @@ static inline bool jobq__redis_has_request(const rds_conn *conn)
 
 /* ---- TLS (tls.c) ----------------------------------------------------------------------------- */
 
+/* The settings borrow `config`, which must outlive them. */
 int jobq__redis_tls_settings_new(const jobq_driver_config *config, rds_tls_settings **out);
 void jobq__redis_tls_settings_free(rds_tls_settings *settings); /* accepts NULL */
+
+/* Creates conn->tls for the connected socket. The handshake must follow. */
 int jobq__redis_tls_start(rds_tls_settings *settings, const char *host, rds_conn *conn);
 /* Continues the handshake. *events_out holds the events to poll for, or 0 once it is complete. */
 int jobq__redis_tls_handshake(rds_tls *tls, short *events_out);
+/* Frees the session without sending anything. Accepts NULL. */
 void jobq__redis_tls_end(rds_tls *tls);
+
 /* Like send() and recv(). After EAGAIN, *events_out holds the events to poll for. */
 ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *events_out);
 ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out);

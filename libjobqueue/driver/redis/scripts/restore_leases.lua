@@ -2,10 +2,11 @@
 --
 -- Repairs a queue in which a worker has reserved jobs but no lease in the sorted set :workers. Jobs
 -- are taken from a dead worker only when its lease expires, so these would stay reserved forever.
--- The script gives each such worker a new lease.
+-- That happens if Redis has lost the key. The script gives each such worker a new lease. A live
+-- worker then renews it, and that of a dead worker expires.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
---   ARGV[1]  length in milliseconds of restored leases
+--   ARGV[1]  milliseconds until a restored lease expires
 --
 -- Returns nothing.
 
@@ -16,10 +17,13 @@
 
 local queue, lease_ms, now = KEYS[1], ARGV[1], current_time()
 
+-- A reserved job is a pending entry of one of the queue's streams, and the entry's consumer names
+-- its worker. Each row is {consumer, number of pending entries}.
 local function restore_leases(stream)
     for _, row in ipairs(pending_counts(stream)) do
-        local worker = worker_of(row[1])
+        local worker = worker_of(row[1]) -- nil for a consumer that is not a worker
         if worker and not call('ZSCORE', queue .. ':workers', worker) then
+            -- store_lease() also records the worker's usual lease length. Keep it if it is known.
             local stored_length = call('HGET', queue .. ':worker:' .. worker, 'lease')
             store_lease(queue, worker, now, now + lease_ms, stored_length or lease_ms)
         end
@@ -30,9 +34,9 @@ allow_writes_at_maxmemory(queue)
 
 -- Try every possible stream, in case the queue's list of streams was lost too. ensure_stream()
 -- restores that list.
-for priority = 0, RDS_STREAMS - 1 do
-    if call('EXISTS', queue .. ':p' .. priority) == 1 then
-        ensure_stream(queue, priority)
-        restore_leases(queue .. ':p' .. priority)
+for stream_number = 0, RDS_STREAMS - 1 do
+    if call('EXISTS', queue .. ':p' .. stream_number) == 1 then
+        ensure_stream(queue, stream_number)
+        restore_leases(queue .. ':p' .. stream_number)
     end
 end
