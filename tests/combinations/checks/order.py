@@ -142,6 +142,21 @@ def count_revocations(history, ready):
     )
 
 
+def count_removed_admissions(history, waiting, since):
+    """Returns how many jobs took their group's turn meanwhile, but were removed before they ran."""
+    started = {run.token for run in overtakers(history, waiting, since)}
+    admitted = {
+        job["token"]
+        for action in history.actions("cancel", "delete", after=since, before=waiting.started)
+        for job in action["jobs"]
+        if job["state"] == "ready"
+        and job["queue"] == waiting.spec["options"]["queue"]
+        and job["token"] in history.specs
+        and "group" in history.spec_of(job)["options"]
+    }
+    return len(admitted - started - {waiting.token})
+
+
 def check_priority(history):
     """A job that could start does not wait behind less urgent ones (rules C1, U2, U10).
 
@@ -163,6 +178,7 @@ def check_priority(history):
         ready = [run for run in less_urgent if run not in admitted]
         all_ready = [run for run in runs if run not in admitted]
         admissions = len(admitted) + count_revocations(history, all_ready)
+        admissions += count_removed_admissions(history, waiting, since)
         yield judge_overtakers(history, waiting, ready[admissions:])
 
 
