@@ -3,6 +3,10 @@
  * Returns a queue's jobs in the order of their pushes, which no listing of a store has. copy.c
  * needs it to preserve that order in another store. Up to MAX_PAGE_BYTES of jobs stay in memory. Of
  * further jobs only the sort key and id are kept, and each is read again when its turn comes.
+ *
+ * The input is the store's listing of one state after another: delayed, ready, blocked and dead.
+ * Blocked jobs wait for a limit of their group, such as a tenant. They are listed group by group,
+ * in the order in which they will run.
  */
 #include "api/admin/sorted_jobs.h"
 
@@ -14,10 +18,14 @@
 enum { MAX_PAGE_BYTES = 128 << 20 }; /* of all pages that are kept */
 
 typedef struct {
-    int64_t pushed_at_ms, sequence; /* the latter orders the pushes of one millisecond */
+    /* The sort key. */
+    int64_t pushed_at_ms;
+    int64_t sequence; /* orders the pushes of one millisecond */
     jobq_slice id;
+
+    /* What append_job() needs to return the job. These fields do not affect the order. */
     const jobq_record *record; /* NULL if its page was not kept */
-    bool goes_first;           /* it was put at the front; jobq__store_find does not return this */
+    bool saved_goes_first;
 } sort_entry;
 
 static size_t estimate_bytes(const jobq_batch *page)
@@ -29,21 +37,24 @@ static size_t estimate_bytes(const jobq_batch *page)
     return bytes;
 }
 
-/* Returns the time by which to sort the job, and remembers the job in jobs->last.
+/* Returns the time by which to sort the job: its enqueue time, corrected for a clock that was set
+ * back. jobs->last is the job that was listed just before it.
  *
- * This is its enqueue time, unless the store's clock was set back between two pushes to a group.
- * The second job then has the earlier enqueue time, but the same due time and a higher sequence
- * number. It gets the first job's time, so that it stays behind that job. */
-static int64_t next_sort_time(jobq__sorted_jobs *jobs, const jobq_record *job)
+ * Suppose that A is pushed to a group at 10:05, the clock is set back, and B follows at 10:00. The
+ * store keeps B behind A by giving it A's due time and a higher sequence number. Both are blocked,
+ * so B is listed right after A. B must be sorted as 10:05, or it would overtake A in the copy.
+ *
+ * The groups need not be compared. If the first job of the next group matches by chance, its higher
+ * sequence number shows that it was pushed later too. */
+static int64_t sort_time(const jobq__sorted_jobs *jobs, const jobq_record *job)
 {
-    const bool follows_last = job->state == JOBQ_BLOCKED && job->sequence > jobs->last.sequence &&
-                              job->available_at_ms == jobs->last.available_at_ms;
+    const bool was_pushed_after_last = job->state == JOBQ_BLOCKED &&
+                                       job->sequence > jobs->last.sequence &&
+                                       job->available_at_ms == jobs->last.available_at_ms;
 
-    if (!follows_last || job->enqueued_at_ms > jobs->last.pushed_at_ms)
-        jobs->last.pushed_at_ms = job->enqueued_at_ms;
-    jobs->last.available_at_ms = job->available_at_ms;
-    jobs->last.sequence = job->sequence;
-    return jobs->last.pushed_at_ms;
+    if (was_pushed_after_last && job->enqueued_at_ms < jobs->last.pushed_at_ms)
+        return jobs->last.pushed_at_ms;
+    return job->enqueued_at_ms;
 }
 
 int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
@@ -55,11 +66,15 @@ int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
     for (const jobq_record *job = page->first; job; job = job->next) {
         sort_entry entry = {.sequence = job->sequence,
                             .record = keeps_page ? job : NULL,
-                            .goes_first = job->goes_first};
+                            .saved_goes_first = job->goes_first};
 
         if (!is_selected(job))
             continue;
-        entry.pushed_at_ms = next_sort_time(jobs, job);
+        entry.pushed_at_ms = sort_time(jobs, job);
+        jobs->last.pushed_at_ms = entry.pushed_at_ms;
+        jobs->last.available_at_ms = job->available_at_ms;
+        jobs->last.sequence = job->sequence;
+
         jobs->entries.failed |= !jobq__batch_copy_slice(&jobs->ids, &entry.id, job->id);
         jobq__buf_add(&jobs->entries, &entry, sizeof(entry));
     }
@@ -92,8 +107,9 @@ static int append_job(const jobq__sorted_jobs *jobs, const sort_entry *entry, jo
     if (!entry->record) {
         const int rc = jobq__store_find(jobs->store, jobs->queue, entry->id, out);
 
+        /* Only a listing reports whether a job was put at the front of its group. */
         if (rc == 0)
-            out->last->goes_first = entry->goes_first;
+            out->last->goes_first = entry->saved_goes_first;
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     }
     if (!jobq_batch_add(out))
@@ -114,6 +130,7 @@ int jobq__sorted_jobs_next(jobq__sorted_jobs *jobs, size_t limit, jobq_batch *ou
     jobq__batch_reset(out);
     while (rc == 0 && jobs->position < count && out->count < limit) {
         const sort_entry *entry = &entries[jobs->position++];
+        /* A delayed job that became due during the listing was listed again as ready. */
         const bool is_duplicate = entry != entries && compare_entries(entry - 1, entry) == 0;
 
         if (!is_duplicate)

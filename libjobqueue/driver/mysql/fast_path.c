@@ -176,7 +176,7 @@ static int run_statement(mysql_store *store, reservation *reserved, size_t max_j
     jobq__sql_rows *rows = NULL;
     jobq_slice queue_list;
     int has_rows; /* 1, 0 or an error */
-    int rc = jobq__mysql_status_queue_list(store, reserved->exchange, &queue_list);
+    int rc = jobq__mysql_format_coordinator_list(store, reserved->exchange, &queue_list);
 
     if (rc < 0)
         return rc;

@@ -346,15 +346,15 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out);
 /* Formats the exchange's queues in that way. The list is NULL if exchange->status is not wanted. */
-int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
-                                  jobq_slice *list_out);
+int jobq__mysql_format_coordinator_list(mysql_store *store, const jobq_exchange *exchange,
+                                        jobq_slice *list_out);
 
 /* What an idle worker learns from one poll of its queues. */
 typedef struct {
     bool any_ready;
-    bool any_needs_round;    /* the coordinator has work in one of the queues */
-    int64_t due_in_ms;       /* of the next delayed job, -1 = none */
-    int64_t control_version; /* as in mysql_status */
+    bool any_coordinator_due; /* the coordinator has work in one of the queues */
+    int64_t due_in_ms;        /* of the next delayed job, -1 = none */
+    int64_t control_version;  /* as in mysql_status */
 } mysql_poll;
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out);

@@ -5,8 +5,12 @@
  * version, a counter that changes with each pause, restart or cancel request.
  *
  * A jobq_exchange is a worker's request to acknowledge and reserve jobs, and names the worker and
- * its queues. With a `status` array, the query returns one row per queue. That row says when to
- * run the queue's coordinator, which applies limits, fires schedules and advances workflows.
+ * its queues. Each queue has a coordinator, the code that applies its limits, fires its schedules
+ * and advances its workflows. The query's result goes to two places:
+ *
+ * - The values above go into a mysql_status.
+ * - If the exchange asks for them, there is a "coordinator row" for each queue, which says when to
+ *   run its coordinator. These rows go into the array exchange->status.
  *
  * The queries (sql/queries/exchange.sql) take the queue names twice: as an SQL list to look for
  * ready jobs, and as a JSON array from which they make one row per queue.
@@ -43,24 +47,24 @@ int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, 
     return list_out->p ? 0 : jobq__error_nomem();
 }
 
-static bool wants_queue_status(const jobq_exchange *exchange)
+static bool wants_coordinator_rows(const jobq_exchange *exchange)
 {
     return exchange->status && exchange->queue_count > 0;
 }
 
-/* Formats the JSON array for the status query, or a NULL slice if no rows per queue are wanted. */
-int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
-                                  jobq_slice *list_out)
+/* Formats the JSON array of the queues, or a NULL slice if no coordinator rows are wanted. */
+int jobq__mysql_format_coordinator_list(mysql_store *store, const jobq_exchange *exchange,
+                                        jobq_slice *list_out)
 {
     *list_out = jobq__slice(NULL, 0);
-    if (!wants_queue_status(exchange))
+    if (!wants_coordinator_rows(exchange))
         return 0;
     return jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, list_out);
 }
 
-/* Fills in one queue's element of exchange->status. */
-static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *exchange,
-                              int64_t now_ms)
+/* Stores in the exchange when one queue's coordinator must run. */
+static void read_coordinator_row(const jobq__sql_rows *row, int first,
+                                 const jobq_exchange *exchange, int64_t now_ms)
 {
     enum {
         POSITION,      /* of the queue in the JSON array, counted from 1 */
@@ -69,20 +73,21 @@ static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_e
         CLAIMED_UNTIL, /* until when a process has locked the coordinator */
         HAS_EVENTS     /* the coordinator has job events to process, so it is due now */
     };
+    jobq_queue_status *coordinators = exchange->status;
     const size_t index = (size_t)row->integer(row, first + POSITION) - 1;
 
     if (index >= exchange->queue_count)
         return;
-    exchange->status[index] =
+    coordinators[index] =
         (jobq_queue_status){.reported = true,
                             .flags = (uint8_t)row->integer(row, first + FLAGS),
                             .due_at_ms = row->integer(row, first + WAKE_AT),
                             .claimed_until_ms = row->integer(row, first + CLAIMED_UNTIL)};
     if (row->integer(row, first + HAS_EVENTS))
-        mark_due(&exchange->status[index], now_ms);
+        mark_due(&coordinators[index], now_ms);
 }
 
-/* Reads the result of a status query. `rows` must be at its first row. The status starts at column
+/* Reads the result of a status query. `rows` must be at its first row. Reading starts at column
  * number `first`, because fast_path.c selects other columns before it. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out)
@@ -97,8 +102,8 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
         NEXT_DEAD,         /* the same for a dead job */
         NEXT_LEASE_EXPIRY, /* among the other workers */
         CONTROL_VERSION,
-        ANY_READY,   /* valid only with ready_checked */
-        QUEUE_STATUS /* only the columns from here on differ between rows */
+        ANY_READY,          /* valid only with ready_checked */
+        COORDINATOR_COLUMNS /* only the columns from here on differ between rows */
     };
 
     *out = (mysql_status){.now_ms = rows->integer(rows, first + NOW),
@@ -115,19 +120,19 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
         if (!jobq__mysql_is_null(rows, column))
             jobq__keep_earliest(&out->next_due, rows->integer(rows, column));
 
-    if (!wants_queue_status(exchange))
+    if (!wants_coordinator_rows(exchange))
         return;
     do {
-        read_queue_status(rows, first + QUEUE_STATUS, exchange, out->now_ms);
+        read_coordinator_row(rows, first + COORDINATOR_COLUMNS, exchange, out->now_ms);
     } while (rows->next(rows));
 }
 
-/* WITH_QUEUES adds the column ANY_READY, and AND_COORDINATORS adds the rows per queue. */
 static const char *choose_status_query(const jobq_exchange *exchange, bool check_ready)
 {
-    if (wants_queue_status(exchange))
-        return check_ready ? SQL_STATUS_WITH_QUEUES_AND_COORDINATORS : SQL_STATUS_AND_COORDINATORS;
-    return check_ready ? SQL_STATUS_WITH_QUEUES : SQL_STATUS;
+    if (wants_coordinator_rows(exchange))
+        return check_ready ? SQL_STATUS_WITH_READY_CHECK_AND_COORDINATORS
+                           : SQL_STATUS_AND_COORDINATORS;
+    return check_ready ? SQL_STATUS_WITH_READY_CHECK : SQL_STATUS;
 }
 
 int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
@@ -137,7 +142,7 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, b
         bytes_list_arg(exchange->queues, check_ready ? exchange->queue_count : 0);
     jobq__sql_rows *rows = NULL;
     jobq_slice queues_json;
-    int rc = jobq__mysql_status_queue_list(store, exchange, &queues_json);
+    int rc = jobq__mysql_format_coordinator_list(store, exchange, &queues_json);
 
     if (rc < 0)
         return rc;
@@ -171,7 +176,7 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
         return rc ? rc : jobq__mysql_missing_result_error();
     due_in_ms = jobq__max(row->integer(row, DUE_IN), 0);
     *out = (mysql_poll){.any_ready = row->integer(row, ANY_READY),
-                        .any_needs_round = row->integer(row, ANY_COORDINATOR_DUE),
+                        .any_coordinator_due = row->integer(row, ANY_COORDINATOR_DUE),
                         .due_in_ms = jobq__mysql_is_null(row, DUE_IN) ? -1 : due_in_ms,
                         .control_version = row->integer(row, CONTROL_VERSION)};
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;

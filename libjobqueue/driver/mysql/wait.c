@@ -53,7 +53,7 @@ static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 
 /* Sets state->result if the wait should end. The result is JOBQ_WAIT_JOBS if:
  * - a job is ready or due;
- * - a queue has limits, schedules or batches that a worker must process (any_needs_round); or
+ * - a queue has limits, schedules or batches that a worker must process (any_coordinator_due); or
  * - the caller waits for one particular job, and that job has finished. */
 static int poll_once(mysql_store *store, void *context)
 {
@@ -62,7 +62,7 @@ static int poll_once(mysql_store *store, void *context)
     mysql_poll found = {0};
     int rc = wait->watch ? poll_watch(store, wait->watch, &found)
                          : jobq__mysql_poll_queues(store, wait->queues, wait->queue_count, &found);
-    bool has_work = found.any_ready || found.any_needs_round;
+    bool has_work = found.any_ready || found.any_coordinator_due;
 
     if (rc == 0 && !has_work && wait->job.p) {
         const int is_unfinished =

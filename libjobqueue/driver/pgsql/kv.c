@@ -332,8 +332,8 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
 
     /* The commit may make jobs ready. Forget what the last fetch found out about the queues, so
      * that the next wait checks them again without a delay (wait.c). */
-    store->found_empty_us = 0;
-    store->ready_job_seems_locked = false;
+    store->empty_queues.found_us = 0;
+    store->locked_job.is_suspected = false;
     add_commit_params(&args, commit);
     /* If the reply is lost, the commit may have happened, so its outcome is reported as unknown. */
     rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,

@@ -212,16 +212,21 @@ typedef struct pgsql_store {
 
     /* wait.c: if an exchange has just found its queues empty, the next wait can sleep without a
      * query, until a notification arrives or their next delayed job is due. */
-    int64_t found_empty_us; /* the time of that exchange; 0 = there was none */
-    int64_t empty_queues_hash, empty_until_us;
+    struct {
+        int64_t found_us; /* the time of that exchange; 0 = there was none */
+        int64_t until_us; /* when the next delayed job is due */
+        int64_t hash;     /* of the exchange's queues */
+    } empty_queues;
 
     int64_t control_version; /* the last seen count of pauses, restarts and cancel requests */
 
     /* wait.c: if another transaction has locked a ready job, each wait finds the job and each
      * exchange skips it. These fields detect that busy loop and slow it down. */
-    bool wait_found_job;         /* the last wait ended because a query found work */
-    bool ready_job_seems_locked; /* the exchange after that wait reserved nothing */
-    int64_t locked_backoff_ms;   /* the pause before the next try */
+    struct {
+        bool check_found_work; /* the last wait ended because a query found work */
+        bool is_suspected;     /* the exchange after that wait reserved nothing */
+        int64_t backoff_ms;    /* the pause before the next try */
+    } locked_job;
 
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;

@@ -9,9 +9,17 @@
  * - A sleep lasts until a notification arrives or a timer expires. Behind a connection pooler there
  *   are no notifications (store->listening is false), so the checks repeat at growing intervals.
  *
- * The sections are: state from the last exchange, watches, checking for jobs, notifications,
- * sleeping, skipping the first check, ending the wait, and the loop. Points in time that are named
- * *_us are on the monotonic clock.
+ * Between two waits, a worker makes an "exchange", the call that acknowledges finished jobs and
+ * reserves new ones. What must outlast a wait is kept in the store, in groups of fields that each
+ * have a section below:
+ *
+ *   watch_*       a long list of queues that stays registered    "watches"
+ *   listener_*    this connection's registration                 "checking for jobs"
+ *   wakeup*       timers for jobs that were announced            "notifications"
+ *   empty_queues  the queues that the last exchange left empty   "skipping the first check"
+ *   locked_job    signs of a ready job that cannot be reserved   "backing off from a locked job"
+ *
+ * Points in time that are named *_us are on the monotonic clock.
  */
 #include <jobqueue/sys/array.h>
 #include <poll.h>
@@ -68,38 +76,15 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
     return jobq__clock_mono_us() + (due_ms - now_ms) * 1000;
 }
 
-/* ---- state from the last exchange ------------------------------------------------------------ */
-
-/* Between two waits, a worker makes an "exchange", the call that acknowledges finished jobs and
- * reserves new ones. The exchange removes the registration once the worker has been busy for a
- * second. store->listener_expires_us is 0 while there is no registration. */
-
-/* Called after an exchange that has reserved `reserved` jobs. */
-void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
-                                   size_t reserved, int64_t next_delayed_ms)
-{
-    /* If the last wait saw a ready job but the exchange reserved none, another transaction may have
-     * locked that job. end_wait_with_jobs() then backs off. */
-    if (reserved > 0)
-        store->locked_backoff_ms = 0;
-    store->ready_job_seems_locked = store->wait_found_job && reserved == 0;
-    store->wait_found_job = false;
-
-    /* For can_skip_first_check(): if the exchange has emptied the queues while this connection was
-     * registered, they stay empty until a notification arrives or a delayed job is due. */
-    store->found_empty_us = 0; /* not known to be empty */
-    if (!exchange->exhausted || store->listener_expires_us == 0)
-        return;
-    store->found_empty_us = jobq__clock_mono_us();
-    store->empty_queues_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
-                                                     /* include_internal */ false);
-    store->empty_until_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
-}
-
 /* ---- watches --------------------------------------------------------------------------------- */
 
 /* A worker with very many queues passes them as a "watch" (driver/watch.h). The list is registered
- * once for many waits, and one query finds the queues that have work. */
+ * once for many waits, and one query finds the queues that have work.
+ *
+ * The list stays registered while the worker is busy, so the worker needs another way to say that
+ * it is idle. It registers for this placeholder queue, which turns on the notifications for all
+ * queues of its watch. */
+static const jobq_slice watch_placeholder_queue = {"", 0};
 
 static bool must_register_watch(const pgsql_store *store, const jobq_watch *watch)
 {
@@ -168,6 +153,8 @@ static void set_due_time(wait_state *state, int64_t due_us)
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
+/* A registration outlasts the wait. An exchange removes it once the worker has been busy for a
+ * second, and sets store->listener_expires_us to 0. */
 static bool must_register(const pgsql_store *store, const wait_state *state)
 {
     const bool awaits_anything = state->params->queue_count > 0 || awaits_job(state);
@@ -463,18 +450,44 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     return now_us >= state->timeout_at_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
+/* Converts a result of sleep_once() that ends the wait to a JOBQ_WAIT_* value or an error. */
+static int to_wait_result(int sleep_result)
+{
+    static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
+                                       [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
+                                       [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
+                                       [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
+
+    return sleep_result < 0 ? sleep_result : wait_results[sleep_result];
+}
+
 /* ---- skipping the first check ---------------------------------------------------------------- */
+
+/* If an exchange has emptied its queues while this connection was registered, they stay empty until
+ * a notification arrives or a delayed job is due. */
+static void remember_empty_queues(pgsql_store *store, const jobq_exchange *exchange,
+                                  int64_t next_delayed_ms)
+{
+    store->empty_queues.found_us = 0; /* not known to be empty */
+    if (!exchange->exhausted || store->listener_expires_us == 0)
+        return;
+    store->empty_queues.found_us = jobq__clock_mono_us();
+    store->empty_queues.hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
+                                                     /* include_internal */ false);
+    store->empty_queues.until_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
+}
 
 /* Returns whether the last exchange covered the queues of this wait. The internal queues for
  * `failed` callbacks are ignored, because only some exchanges include them. */
 static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
 {
-    /* With a watch, an exchange lists just the queues that have work, so the lists cannot be
-     * compared. It is enough that the exchange's list was not empty. */
+    /* With a watch, the worker leaves the queues without known work out of its exchanges, so a
+     * shorter list still covers the watch. An exchange with no queues at all has not looked for
+     * jobs, however, and proves nothing. The hash of the empty list identifies that case. */
     if (params->watch)
-        return store->empty_queues_hash !=
+        return store->empty_queues.hash !=
                jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);
-    return store->empty_queues_hash ==
+    return store->empty_queues.hash ==
            jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ false);
 }
 
@@ -487,9 +500,9 @@ static bool can_skip_first_check(const pgsql_store *store, const wait_state *sta
                                !must_register_watch(store, state->params->watch);
     /* Just after a registration, a push that did not see it may still commit. */
     const bool registered_recently = now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1];
-    const bool is_still_empty = store->found_empty_us != 0 &&
-                                now_us - store->found_empty_us <= EMPTY_VALID_US &&
-                                now_us < store->empty_until_us;
+    const bool is_still_empty = store->empty_queues.found_us != 0 &&
+                                now_us - store->empty_queues.found_us <= EMPTY_VALID_US &&
+                                now_us < store->empty_queues.until_us;
 
     if (awaits_job(state) || has_control_changed(store, state->params))
         return false;
@@ -498,17 +511,22 @@ static bool can_skip_first_check(const pgsql_store *store, const wait_state *sta
     return is_still_empty && were_queues_fetched(store, state->params);
 }
 
-/* ---- ending the wait ------------------------------------------------------------------------- */
+/* ---- backing off from a locked job ----------------------------------------------------------- */
 
-/* Converts a result of sleep_once() that ends the wait to a JOBQ_WAIT_* value or an error. */
-static int to_wait_result(int sleep_result)
+/* If another transaction has locked a ready job, every check finds it and every exchange skips it.
+ * store->locked_job prevents a busy loop:
+ *
+ * 1. A check finds work. end_wait_with_jobs() sets check_found_work.
+ * 2. The exchange reserves nothing. detect_locked_job() sets is_suspected.
+ * 3. If the next wait finds work at once, end_wait_with_jobs() backs off. Otherwise another worker
+ *    was merely faster, and wait_loop() clears is_suspected. */
+
+static void detect_locked_job(pgsql_store *store, size_t reserved)
 {
-    static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
-                                       [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
-                                       [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
-                                       [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
-
-    return sleep_result < 0 ? sleep_result : wait_results[sleep_result];
+    if (reserved > 0)
+        store->locked_job.backoff_ms = 0;
+    store->locked_job.is_suspected = store->locked_job.check_found_work && reserved == 0;
+    store->locked_job.check_found_work = false;
 }
 
 /* Sleeps for a growing interval, without checks, which would only find the locked job again.
@@ -516,7 +534,7 @@ static int to_wait_result(int sleep_result)
 static int back_off_from_locked_job(pgsql_store *store, wait_state *state)
 {
     const int64_t backoff_ms =
-        jobq__poll_backoff(&store->locked_backoff_ms, max_poll_interval_ms(state->params));
+        jobq__poll_backoff(&store->locked_job.backoff_ms, max_poll_interval_ms(state->params));
     int sleep_result;
 
     store->wakeup_count = 0; /* cancels the wakeup timers */
@@ -530,16 +548,14 @@ static int back_off_from_locked_job(pgsql_store *store, wait_state *state)
     return to_wait_result(sleep_result);
 }
 
-/* Ends the wait after a check has found a ready job. If another transaction has locked that job,
- * every check finds it and every exchange skips it. To avoid a busy loop, the wait backs off once
- * an exchange has reserved nothing after such a check. */
+/* Ends the wait after a check has found work. Returns a JOBQ_WAIT_* value or an error. */
 static int end_wait_with_jobs(pgsql_store *store, wait_state *state)
 {
     /* A job that stays locked must not hide a pause or restart. */
-    if (store->ready_job_seems_locked && has_control_changed(store, state->params))
+    if (store->locked_job.is_suspected && has_control_changed(store, state->params))
         return JOBQ_WAIT_CONTROL;
-    store->wait_found_job = true;
-    return store->ready_job_seems_locked ? back_off_from_locked_job(store, state) : JOBQ_WAIT_JOBS;
+    store->locked_job.check_found_work = true;
+    return store->locked_job.is_suspected ? back_off_from_locked_job(store, state) : JOBQ_WAIT_JOBS;
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -560,14 +576,14 @@ static int wait_loop(pgsql_store *store, wait_state *state)
     int check_result = 0; /* nothing found yet */
 
     if (!was_notified && can_skip_first_check(store, state))
-        set_due_time(state, store->empty_until_us);
+        set_due_time(state, store->empty_queues.until_us);
     else
         check_result = check_store(store, state);
 
     while (check_result == 0) {
         int sleep_result;
 
-        store->ready_job_seems_locked = false;
+        store->locked_job.is_suspected = false; /* no job is ready, not even a locked one */
         schedule_check(store, state);
         do
             sleep_result = sleep_once(store, state);
@@ -607,22 +623,27 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     rc = start_listening(store);
     if (rc == 0)
         rc = wait_loop(store, &state);
-    store->found_empty_us = 0; /* an exchange's result is good for only one wait */
+    store->empty_queues.found_us = 0; /* an exchange's result is good for only one wait */
     store->wait_ended_us = jobq__clock_mono_us();
     return jobq__pgsql_leave(store, rc);
 }
 
-/* Returns a JOBQ_WAIT_* value or an error. The queues of a watch stay registered while the worker
- * is busy. To say that it is idle, the worker registers for one placeholder queue named "", which
- * turns on the notifications for all queues of the watch. */
+/* Returns a JOBQ_WAIT_* value or an error. */
 int jobq__pgsql_wait(void *store, const jobq_wait *params)
 {
-    static const jobq_slice unnamed = {"", 0};
     jobq_wait wait = *params;
 
     if (wait.watch) {
-        wait.queues = &unnamed;
+        wait.queues = &watch_placeholder_queue;
         wait.queue_count = 1;
     }
     return run_wait(store, &wait);
+}
+
+/* Called after an exchange that has reserved `reserved` jobs. */
+void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
+                                   size_t reserved, int64_t next_delayed_ms)
+{
+    detect_locked_job(store, reserved);
+    remember_empty_queues(store, exchange, next_delayed_ms);
 }

@@ -12,8 +12,8 @@
  *   :active_queues  queues with workers; a queue is removed when it has no workers left
  *   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone
  *
- * The worker claims the due members by postponing them for a minute, does their work, and then
- * reschedules or removes them. If it dies in between, another worker claims them again.
+ * The worker claims the members whose time has come by postponing them for a minute. It does their
+ * work, and then reschedules or removes them. If it dies in between, another worker claims them.
  */
 #include <string.h>
 
@@ -25,94 +25,94 @@ enum { JOBS_PER_STEP = 1000, RESTORE_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30
 
 typedef struct {
     jobq_slice queue;
-    bool has_due_jobs; /* to promote or delete */
-    rds_names expired; /* workers whose lease has expired */
-} due_queue;
+    bool needs_promote_or_purge; /* a job's delay or retention has ended */
+    rds_names expired;           /* workers whose lease has expired */
+} queue_work;
 
-/* What find_due_work() has learned about a list of queues. The arrays are in the store's arena. */
+/* What survey_queues() has learned about a list of queues. The arrays are in the store's arena. */
 typedef struct {
     jobq_maintenance *params;
-    due_queue *queues; /* only the queues that have work now */
+    queue_work *queues; /* only the queues that have work now */
     size_t count;
-    int64_t *next_ms; /* for every queue of the list: when it is due next, 0 = never */
+    int64_t *next_ms; /* for every queue of the list: when it next has work, 0 = never */
     size_t next_count;
-    int64_t due_in_ms; /* time until any of the queues is due; -1 = never */
-    bool clock_read;   /* params->now_ms has been set from a reply */
-} due_work;
+    int64_t next_work_in_ms; /* time until any of the queues has work; -1 = never */
+    bool clock_read;         /* params->now_ms has been set from a reply */
+} work_survey;
 
 /* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. No job is
  * rescued just after an outage, when its worker may not have reconnected yet: `allow_rescue` is
  * false after this worker's own outage, and `started_at_ms` tells the script when Redis started. */
-static void add_due_script(const rds_visit *visit)
+static void add_survey_script(const rds_visit *visit)
 {
-    const due_work *due = visit->context;
+    const work_survey *survey = visit->context;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, /* argc */ 3);
     jobq__redis_add_int(&visit->store->conn, (int64_t)visit->count);
-    jobq__redis_add_int(&visit->store->conn, due->params->allow_rescue);
+    jobq__redis_add_int(&visit->store->conn, survey->params->allow_rescue);
     jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
 }
 
-/* Lowers due->due_in_ms to the time until `next_ms` (0 = never). It is kept as a duration, because
- * the nodes of a Cluster have different clocks. */
-static void keep_earliest_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
+/* Lowers survey->next_work_in_ms to the time until `next_ms` (0 = never). It is kept as a
+ * duration, because the nodes of a Cluster have different clocks. */
+static void keep_earliest_work_time(work_survey *survey, int64_t now_ms, int64_t next_ms)
 {
     int64_t remaining = next_ms > now_ms ? next_ms - now_ms : 0;
 
-    if (next_ms > 0 && (due->due_in_ms < 0 || remaining < due->due_in_ms))
-        due->due_in_ms = remaining;
+    if (next_ms > 0 && (survey->next_work_in_ms < 0 || remaining < survey->next_work_in_ms))
+        survey->next_work_in_ms = remaining;
 }
 
 /* Reads the reply of find_due_work.lua: two times, and then three values for each queue. */
-static int read_due(const rds_visit *visit, const rds_reply *reply)
+static int read_survey(const rds_visit *visit, const rds_reply *reply)
 {
     enum { LEADING_TIMES = 2 };
-    enum { HAS_DUE_JOBS, EXPIRED_WORKERS, NEXT_DUE, VALUES_PER_QUEUE };
-    due_work *due = visit->context;
+    enum { NEEDS_PROMOTE_OR_PURGE, EXPIRED_WORKERS, NEXT_WORK_AT, VALUES_PER_QUEUE };
+    work_survey *survey = visit->context;
     rds_iter iter = {reply, 0};
-    int64_t now_ms, earliest_due_ms;
+    int64_t now_ms, earliest_work_ms;
     int rc = 0;
 
     if (reply->count != LEADING_TIMES + VALUES_PER_QUEUE * visit->count)
         return jobq__redis_protocol_error(visit->store);
 
     now_ms = jobq__redis_next_bounded(&iter);
-    earliest_due_ms = jobq__redis_next_bounded(&iter);
-    if (!due->clock_read)
-        due->params->now_ms = now_ms;
-    due->clock_read = true;
-    keep_earliest_due_time(due, now_ms, earliest_due_ms);
+    earliest_work_ms = jobq__redis_next_bounded(&iter);
+    if (!survey->clock_read)
+        survey->params->now_ms = now_ms;
+    survey->clock_read = true;
+    keep_earliest_work_time(survey, now_ms, earliest_work_ms);
 
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
         rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
         const rds_reply *expired = fields[EXPIRED_WORKERS];
-        due_queue *work = &due->queues[due->count];
+        queue_work *work = &survey->queues[survey->count];
 
-        work->has_due_jobs = fields[HAS_DUE_JOBS]->integer != 0;
+        work->needs_promote_or_purge = fields[NEEDS_PROMOTE_OR_PURGE]->integer != 0;
         work->queue = visit->queues[i];
-        due->next_ms[due->next_count++] = fields[NEXT_DUE]->integer;
+        survey->next_ms[survey->next_count++] = fields[NEXT_WORK_AT]->integer;
         rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
-        if (work->has_due_jobs || expired->count > 0)
-            due->count++;
+        if (work->needs_promote_or_purge || expired->count > 0)
+            survey->count++;
     }
     return rc;
 }
 
-static int find_due_work(rds_store *store, const rds_names *queues, due_work *due)
+static int survey_queues(rds_store *store, const rds_names *queues, work_survey *survey)
 {
-    static const rds_visitor visitor = {.add_script = add_due_script,
-                                        .read = read_due,
+    static const rds_visitor visitor = {.add_script = add_survey_script,
+                                        .read = read_survey,
                                         .multi_queue = true,
                                         .idempotency = RDS_IDEMPOTENT};
 
-    due->count = due->next_count = 0;
-    due->due_in_ms = -1;
-    due->clock_read = false;
-    due->queues = RDS_NEW_ARRAY(store, due_queue, queues->count);
-    due->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
-    if (!due->queues || !due->next_ms)
+    survey->count = survey->next_count = 0;
+    survey->next_work_in_ms = -1;
+    survey->clock_read = false;
+    survey->queues = RDS_NEW_ARRAY(store, queue_work, queues->count);
+    survey->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
+    if (!survey->queues || !survey->next_ms)
         return jobq__error_nomem();
-    return jobq__redis_visit_queues(store, &visitor, queues, due);
+    return jobq__redis_visit_queues(store, &visitor, queues, survey);
 }
 
 static size_t step_limit(const jobq_maintenance *params)
@@ -165,8 +165,9 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *params, 
     jobq__redis_add_buf(&store->conn, out);
 }
 
-/* Makes the jobs of an expired worker ready again. If a job had not started yet, only
- * `stalls_per_crash` rescues in a row count as one crash. */
+/* Makes the jobs of an expired worker ready again. A job that was running is charged with a crash.
+ * A job that was not reported as running is charged with a "stall" instead. If stalls_per_crash is
+ * 3, for example, its third stall in a row counts as a crash. */
 static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
                        jobq_slice worker)
 {
@@ -186,46 +187,47 @@ static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice qu
     return rc;
 }
 
-static int run_due_work(rds_store *store, jobq_maintenance *params, const due_work *due)
+static int run_found_work(rds_store *store, jobq_maintenance *params, const work_survey *survey)
 {
     int rc = 0;
 
-    for (size_t i = 0; i < due->count && rc == 0; i++)
-        if (due->queues[i].has_due_jobs)
-            rc = promote_and_purge(store, params, due->queues[i].queue);
-    for (size_t i = 0; i < due->count && rc == 0; i++)
-        for (size_t k = 0; k < due->queues[i].expired.count && rc == 0; k++)
-            rc = rescue_jobs(store, params, due->queues[i].queue, due->queues[i].expired.names[k]);
+    for (size_t i = 0; i < survey->count && rc == 0; i++)
+        if (survey->queues[i].needs_promote_or_purge)
+            rc = promote_and_purge(store, params, survey->queues[i].queue);
+    for (size_t i = 0; i < survey->count && rc == 0; i++)
+        for (size_t k = 0; k < survey->queues[i].expired.count && rc == 0; k++)
+            rc = rescue_jobs(store, params, survey->queues[i].queue,
+                             survey->queues[i].expired.names[k]);
     return rc;
 }
 
-/* Does the work that is due in the queues, and then asks again to learn when more will be due. */
-static int maintain_queues(rds_store *store, const rds_names *queues, due_work *due)
+/* Does the work that the queues have now, and then asks again to learn when they will have more. */
+static int maintain_queues(rds_store *store, const rds_names *queues, work_survey *survey)
 {
-    jobq_maintenance *params = due->params;
-    int rc = find_due_work(store, queues, due);
+    jobq_maintenance *params = survey->params;
+    int rc = survey_queues(store, queues, survey);
 
-    if (rc == 0 && due->count > 0) {
-        rc = run_due_work(store, params, due);
-        rc = rc ? rc : find_due_work(store, queues, due);
+    if (rc == 0 && survey->count > 0) {
+        rc = run_found_work(store, params, survey);
+        rc = rc ? rc : survey_queues(store, queues, survey);
     }
-    if (rc == 0 && due->due_in_ms >= 0)
-        params->next_due_ms = jobq__earliest(params->next_due_ms, params->now_ms + due->due_in_ms);
+    if (rc == 0 && survey->next_work_in_ms >= 0)
+        params->next_due_ms =
+            jobq__earliest(params->next_due_ms, params->now_ms + survey->next_work_in_ms);
     return rc;
 }
 
 /* ---- queues that this worker serves ---------------------------------------------------------- */
 
-/* Gives a lease to each worker that has reserved jobs but whose lease is missing from Redis.
- * Without a lease that can expire, those jobs would never be rescued. */
-static int restore_leases(rds_store *store, const rds_names *queues)
+/* Pipelines scripts that give a lease to each worker that has reserved jobs but whose lease is
+ * missing from Redis. Without a lease that can expire, those jobs would never be rescued. */
+static void add_restore_leases(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
         jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_LEASES, &queues->names[i], 1,
                                  /* argc */ 1);
         jobq__redis_add_int(&store->conn, RESTORED_LEASE_MS);
     }
-    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
 /* Restores what Redis may have lost: the queues' entries in :queues, and their workers' leases. */
@@ -236,36 +238,39 @@ static int repair_queues(rds_store *store, const rds_names *queues)
     jobq__redis_begin_register(store, queues->count);
     for (size_t i = 0; i < queues->count; i++)
         jobq__redis_add_registration(store, queues->names[i], no_job_id);
-    return restore_leases(store, queues); /* also sends the pipelined registrations */
+    add_restore_leases(store, queues);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
 static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
-    const bool is_repair_due = !store->leases_restored_at_ms ||
-                               now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS;
+    const bool needs_repair = !store->leases_restored_at_ms ||
+                              now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS;
     const rds_names *queues = &store->local.queues;
-    due_work due = {.params = params};
+    work_survey survey = {.params = params};
 
-    if (params->allow_rescue && queues->count > 0 && is_repair_due) {
+    if (params->allow_rescue && queues->count > 0 && needs_repair) {
         const int rc = repair_queues(store, queues);
 
         if (rc < 0)
             return rc;
         store->leases_restored_at_ms = now_ms;
     }
-    return maintain_queues(store, queues, &due);
+    return maintain_queues(store, queues, &survey);
 }
 
 /* ---- the store-wide schedules ---------------------------------------------------------------- */
 
-enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULE_COUNT }; /* as in claim_maintenance.lua */
+/* The schedules, in the same order as in claim_maintenance.lua. */
+enum { QUEUES, TIMED_WORK, ACTIVE_QUEUES, ROUTES, SCHEDULE_COUNT };
 enum { MEMBERS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
 
 typedef struct {
     int64_t now_ms;
     int64_t claimed_until_ms; /* the score that claim_maintenance.lua gave to the members */
     rds_names members[SCHEDULE_COUNT];
+    bool hit_claim_limit; /* a schedule may have more members to check than were claimed */
 } claimed_members;
 
 static void add_delete_if_unused(rds_store *store, jobq_slice queue)
@@ -296,7 +301,7 @@ static const struct {
     int interval_ms; /* until the next check of a member that stays */
 } schedules[SCHEDULE_COUNT] = {
     [QUEUES] = {":queues", add_delete_if_unused, HOUR_MS},
-    [DUE] = {":due", NULL, 0}, /* see process_due_queues() */
+    [TIMED_WORK] = {":due", NULL, 0}, /* see process_timed_work() */
     [ACTIVE_QUEUES] = {":active_queues", add_has_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", add_route_has_job, 6 * HOUR_MS},
 };
@@ -319,14 +324,14 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    /* The third time is when the next member of :due becomes due, and the worker wakes up then. A
+    /* The third time is the next check in the schedule :due, and the worker wakes up then. A
      * worker that serves very many queues has a `watcher` (watch.c) with its own timers instead.
      * Nearly all of its jobs add a queue to :due, so it would otherwise wake up constantly. */
     if (!store->watcher)
         params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[LEADING_TIMES + i], &claimed->members[i]);
-        params->more |= claimed->members[i].count == MEMBERS_PER_CALL;
+        claimed->hit_claim_limit |= claimed->members[i].count == MEMBERS_PER_CALL;
     }
     return rc;
 }
@@ -343,20 +348,20 @@ static void begin_reschedule(rds_store *store, const claimed_members *claimed, i
 }
 
 /* Maintains the claimed queues of :due, and reschedules each for the time of its next work. */
-static int process_due_queues(rds_store *store, jobq_maintenance *params,
+static int process_timed_work(rds_store *store, jobq_maintenance *params,
                               const claimed_members *claimed)
 {
-    const rds_names *queues = &claimed->members[DUE];
-    due_work due = {.params = params};
-    const int rc = maintain_queues(store, queues, &due);
+    const rds_names *queues = &claimed->members[TIMED_WORK];
+    work_survey survey = {.params = params};
+    const int rc = maintain_queues(store, queues, &survey);
 
     if (rc < 0)
         return rc;
 
-    begin_reschedule(store, claimed, DUE);
+    begin_reschedule(store, claimed, TIMED_WORK);
     for (size_t i = 0; i < queues->count; i++) {
         jobq__redis_add_slice(&store->conn, queues->names[i]);
-        jobq__redis_add_int(&store->conn, due.next_ms[i]);
+        jobq__redis_add_int(&store->conn, survey.next_ms[i]);
     }
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
@@ -387,12 +392,16 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
                             const claimed_members *claimed, int schedule)
 {
     const rds_names *members = &claimed->members[schedule];
-    const int rc = schedule == QUEUES ? restore_leases(store, members) : 0;
+    int rc = 0;
 
+    if (schedule == QUEUES) {
+        add_restore_leases(store, members);
+        rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+    }
     if (rc < 0 || members->count == 0)
         return rc;
-    if (schedule == DUE)
-        return process_due_queues(store, params, claimed);
+    if (schedule == TIMED_WORK)
+        return process_timed_work(store, params, claimed);
     return prune_schedule(store, claimed, schedule);
 }
 
@@ -412,18 +421,18 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *params)
 
     for (int i = 0; i < SCHEDULE_COUNT && rc == 0; i++)
         rc = process_schedule(store, params, &claimed, i);
+    store->maintenance_overdue = claimed.hit_claim_limit;
+
     /* The Cluster node of another queue may be down. This worker must continue anyway. The
      * unfinished members of the schedule are claimed again in a minute. */
     if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
         jobq__error_clear();
-        params->more = false;
+        store->maintenance_overdue = false;
         rc = 0;
     }
 
-    /* `more` asks the caller to call again soon. So far it means only that a schedule may have more
-     * due members than were claimed. Reaching the limit of jobs is the second reason. */
-    store->maintenance_overdue = params->more;
-    params->more |= params->handled >= params->limit;
+    /* Ask the caller to call again soon if work may be left. */
+    params->more = store->maintenance_overdue || params->handled >= params->limit;
     store->next_due_ms = params->next_due_ms;
     return rc;
 }

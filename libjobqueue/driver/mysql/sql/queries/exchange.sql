@@ -79,7 +79,7 @@ LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed
 listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 0),
 {listed_has_journal}
 
--- fragment: any_needs_round
+-- fragment: any_coordinator_due
 -- Whether the coordinator of a listed queue has work, and no process is running it. It has work if
 -- its limits would let more jobs start, its timer is due (0 means no timer), or the journal has
 -- entries.
@@ -89,12 +89,12 @@ listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 
  LIMIT 1) IS NOT NULL
 
 -- name: status
--- There are four variants. "with_queues" adds whether :queues have a ready job, and
+-- There are four variants. "with_ready_check" adds whether :queues have a ready job, and
 -- "and_coordinators" returns a row for each queue in :queue_list.
 -- params: server_start, worker_id
 SELECT {status_columns} FROM {this_worker};
 
--- name: status_with_queues
+-- name: status_with_ready_check
 -- params: server_start, worker_id, queues
 SELECT {status_columns}, {any_ready} FROM {this_worker};
 
@@ -102,7 +102,7 @@ SELECT {status_columns}, {any_ready} FROM {this_worker};
 -- params: server_start, worker_id, queues, queue_list
 SELECT {status_columns}, NULL, {coordinator_columns} FROM {this_worker} CROSS JOIN {coordinators};
 
--- name: status_with_queues_and_coordinators
+-- name: status_with_ready_check_and_coordinators
 -- params: server_start, worker_id, queues, queue_list
 SELECT {status_columns}, {any_ready}, {coordinator_columns}
 FROM {this_worker} CROSS JOIN {coordinators};
@@ -111,7 +111,7 @@ FROM {this_worker} CROSS JOIN {coordinators};
 -- Tells an idle worker whether a job is ready, whether a coordinator must run, in how many ms the
 -- next delayed job is due, and the control version.
 -- params: queues, queue_list
-SELECT {any_ready}, {any_needs_round}, {next_delayed_due} - {now}, {control_version};
+SELECT {any_ready}, {any_coordinator_due}, {next_delayed_due} - {now}, {control_version};
 
 -- name: job_is_unfinished
 -- params: id

@@ -26,14 +26,18 @@ BEGIN
         RETURN {ENOTFOUND};
     END IF;
 
-    -- If the job counted against a limit of the source, record that its place is free, and wake the
-    -- source's workers so that another job can take it.
+    -- An admitted job occupies a slot of the source's limits. journal_changes() frees the slot by
+    -- logging that the job's admission flags become 0. A worker is then woken to admit another job.
+    -- The second argument is what to tell the job's chain or batch: nothing, as it has not ended.
     IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
         PERFORM @.notify_queue(source, now_ms, now_ms);
     END IF;
 
     -- Undo what the source's limits have done to the job:
-    -- - They may have added a suffix to its group, or given it the placeholder group 0x01.
+    -- - Blocked jobs wait in one list per group, such as a tenant. A job that was pushed without a
+    --   group may have been put into the default group, whose name is the byte 0x01.
+    -- - A limit on one job name or tag moves the matching jobs to a list of their own, so that they
+    --   do not hold up the rest of their group. It does so by adding a suffix to group_name.
     -- - They may have admitted it. That clears the lowest bit of `rank`, so that it sorts first.
     UPDATE @.job j SET
         queue = target, group_name = nullif({group_without_suffix}, decode('01', 'hex')),
@@ -61,11 +65,14 @@ END $$;
 --   (its successor) waits for its key. Moving only one of the two would separate them.
 -- - EEXISTS: its unique key is taken in the target.
 --
--- `fences` and `times` have one element per id:
--- - A fence is the job's delivery count when the caller checked its attachments. If the job has run
---   since, it may have started child jobs, which tie it to the source. It then gets ENOTFOUND.
--- - A time is the latest available_at for a blocked or admitted job. A job that was at the front of
---   its group is backdated in this way, so that it stays ahead in the target.
+-- fences[i] detects that job i has run since the caller examined it:
+-- 1. A job that has started child jobs must stay in the source. The caller looks for children in
+--    the job's attachments, and notes job.fence, a counter that grows with each delivery.
+-- 2. Before this call locks the job, a worker may run it, and it may start a child.
+-- 3. A job that now has attachments and a higher fence is therefore not moved, and gets ENOTFOUND.
+--
+-- times[i] is the latest available_at that job i may keep if it is blocked or admitted. This
+-- backdates a job that was at the front of its group, so that it stays ahead in the target.
 CREATE OR REPLACE FUNCTION @.change_queue(
     source text, target text, dead boolean, dry_run boolean, ids text[], fences bigint[],
     times bigint[]
@@ -82,6 +89,10 @@ BEGIN
     FOR candidate IN
         SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, {unreserved_state} AS state,
             CASE
+                -- For a job with a unique key, the column `predecessor` is one of:
+                --   NULL          the job holds the key
+                --   KEY_RELEASED  a special value: the job has given up the key early
+                --   a seq         the job waits for the key, which the job with that seq holds
                 -- A job that holds no unique key and waits for none can always move.
                 WHEN dead OR j.unique_key IS NULL OR j.predecessor = {KEY_RELEASED} THEN 0
                 WHEN j.predecessor IS NOT NULL THEN {EPENDING}

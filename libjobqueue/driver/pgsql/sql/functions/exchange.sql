@@ -22,15 +22,33 @@
 -- reservation of a running job, which would then be delivered again with the same fence (the
 -- fencing token, which must grow with each delivery).
 --
--- The first row contains only `summary`, an array of integers that read_result() in exchange.c
--- decodes. The other rows are the reserved jobs in delivery order.
+-- The first row contains only `summary`. The other rows are the reserved jobs in delivery order.
+-- `summary` is one flat array of integers, which read_result() in exchange.c splits into:
+--
+--   five values     listed in step 6
+--   statuses        for each queue, whether it needs a round:
+--                     [flags, due_at, claimed_until]  the result of queue_status()
+--                     [-1, 0, 0]                      not reported: earlier queues filled the batch
+--   scans           for each queue, how it was scanned:
+--                     [epoch, microseconds]           from the start, which took this long
+--                     [epoch, -1]                     only from the marks
+--                     [-1, -1]                        not at all
+--   settled_seqs,   the reservations whose outcomes were stored
+--   settled_nonces
+--
+-- The slower a scan from the start is, the less often the worker allows one.
 CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
     -- The completed jobs that only need deleting, or NULL. See complete_many().
     done_seqs bigint[], done_nonces bigint[], done_results bytea[],
-    -- All other outcomes, or NULL. `errors` has one element for each. See settle_many().
+    -- All other outcomes, such as retries, or NULL. settlement_numbers has the integer fields of
+    -- one outcome after another: its seq, nonce, operation, delay and so on (see settle_many()).
+    -- The six arrays after it have one element per outcome.
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
+    -- A "hook" is a new job that runs the `failed` callback of a job that has failed for good.
+    -- Each hook has four numbers (the position of that outcome, version, rank, due time) and six
+    -- strings (id, queue, name, unique key, header, body).
     hook_numbers bigint[], hook_strings bytea[],
     -- For each queue: the epoch of its marks, a scan mode, and the marks. SCAN_FROM_MARKS forbids a
     -- second scan from the start. SCAN_CHECK_EMPTY first checks whether the queue has any job.
@@ -43,7 +61,9 @@ CREATE OR REPLACE FUNCTION @.exchange(
     listener_key bigint, deregister boolean, wakeups text[],
     -- The jobs that the worker has started. They count as crashed if its lease expires.
     running_seqs bigint[], running_nonces bigint[],
-    -- Raise lock_not_available instead of waiting for a transaction that blocks a settlement.
+    -- The caller wants to skip finished jobs that another transaction has locked. Unlike SKIP
+    -- LOCKED, this function skips nothing itself: it raises lock_not_available instead of waiting,
+    -- which rolls back the whole call. exchange.c handles that error.
     skip_locked boolean DEFAULT false
 ) RETURNS TABLE (
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
@@ -72,12 +92,8 @@ DECLARE
     i int;
     from_start boolean;
     scan_started timestamptz;
-    -- Two numbers for each queue: its epoch, and the microseconds that a scan from the start took.
-    -- Each is -1 if unknown. The slower such a scan is, the less often the worker allows one.
+    -- Two parts of `summary`, described above.
     scans bigint[] := '{}';
-    -- Three numbers for each queue, from which the worker decides whether to run a round: flags,
-    -- due_at and claimed_until of queue_status(). The flags are -1 for a queue that is not
-    -- reported, because earlier queues have filled the batch.
     statuses bigint[] := '{}';
     status record;
     -- When one of the reported queues next needs a round.

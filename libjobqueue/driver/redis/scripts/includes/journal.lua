@@ -9,11 +9,19 @@
 --      The job's admission flags now say that it counts against the limit.
 --   3. The job ends. The journal gets a change of those flags, so the coordinator admits the next.
 --
+-- The admission flags (JOBQ_ADMISSION_* in driver/interface.h) are 0 for a job without limits:
+--
+--   ADMITTED      the job has passed its limits, and counts against them
+--   ORDERED       it keeps its turn in its group while it waits for a retry
+--   RATE_LIMITED  a rate limit has allowed it one start
+--   STARTED       a worker has reported its start
+--   WATCHED       it is still blocked, and the coordinator must be told if it is removed
+--
 -- There are four kinds of entry, each written by one of the journal_* functions below. All but
 -- arrivals go into the stream :journal, as one binary field that journal.c decodes:
 --
 --   prefix   kind, old and new admission flags, event, reason (1 byte each), count (4 bytes)
---   mark     8 bytes; see journal_shortfall
+--   mark     a group's total number of arrivals (8 bytes); only journal_shortfall uses it
 --   strings  group, job id, header (the job's encoded options) and data, each after its 4-byte
 --            length
 --
@@ -60,11 +68,12 @@ local function journal_arrival(queue, group, count)
     wake_for_journal(queue)
 end
 
--- Reports a job's new admission flags, an event (JOBQ_JOB_EVENT_*, such as done or dead), or both.
--- Writes nothing if there is nothing to report.
+-- Writes one entry if either or both of these apply, and otherwise nothing:
 --
--- Events are reported only for a "journaled" job, such as one that a chain waits for. `event`,
--- `reason` (why the job is dead) and `data` (such as its result) are optional.
+-- - The job's admission flags have changed. The limits need to know this of every job.
+-- - The job had an `event` (JOBQ_JOB_EVENT_*, such as done or dead), and a chain or batch waits for
+--   it. is_journaled() tests only for this interest in events. The entry then also has the job's id
+--   and header, and the optional `reason` (why it is dead) and `data` (such as its result).
 local function journal_change(queue, job, old_admission, new_admission, event, reason, data)
     local id, header
     if event and is_journaled(job) then
@@ -84,15 +93,19 @@ end
 -- Reports that a group had `count` fewer blocked jobs than the coordinator asked to admit, for
 -- example because some were deleted. The coordinator then corrects its counts.
 --
--- `admission` and `mark` are copied from its request. The mark is how many arrivals it had counted
--- by then. It is a string of 8 bytes, because a Lua number cannot hold 64 bits.
+-- `admission` (the flags to give the jobs) and `mark` are copied from the coordinator's request.
+-- The mark is how many arrivals it had counted in the group by then, and keeps it from overlooking
+-- later ones. If the mark is 10 and it has counted 12 when it reads this entry, the first 10 jobs
+-- are gone, but 2 may remain. The mark is a string, because a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
     append_to_journal(queue,
         struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, 0, 0, 0, count) ..
         mark .. with_length(group) .. ABSENT .. ABSENT .. ABSENT)
 end
 
--- Passes bytes to the coordinator, as the data of an otherwise empty entry.
+-- Leaves a request for this queue's coordinator, for example about a changed limit or schedule, or
+-- from the coordinator of another queue. The C core encodes `message` and passes it to
+-- kv_commit.lua. It becomes the data of an otherwise empty entry.
 local function journal_message(queue, message)
     append_to_journal(queue, struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_MESSAGE, 0, 0, 0, 0, 0) ..
         NO_MARK .. ABSENT .. ABSENT .. ABSENT .. with_length(message))
