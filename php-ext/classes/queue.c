@@ -22,6 +22,11 @@
 zend_class_entry *php_jobq_ce_queue;
 static zend_object_handlers handlers;
 
+static inline bool is_view(const php_jobq_queue *queue)
+{
+    return !Z_ISUNDEF(queue->parent);
+}
+
 /* Creates the object and adds it to the list of all Queues, which are disconnected before a fork.
  * `link` is the address of the pointer that refers to it in that list. */
 static zend_object *create_queue(zend_class_entry *ce)
@@ -47,7 +52,7 @@ static void free_queue(zend_object *object)
     jobq_message_free(queue->message);
     /* While a worker runs, the connection is closed instead of being cached for the next Queue. A
      * forked child would inherit a cached connection, and a job may close its descriptor. */
-    if (Z_ISUNDEF(queue->parent)) {
+    if (!is_view(queue)) {
         jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
     } else {
         jobq_view_free(queue->queue);
@@ -58,6 +63,9 @@ static void free_queue(zend_object *object)
     zval_ptr_dtor(&queue->in_transaction);
     zval_ptr_dtor(&queue->parent);
     zval_ptr_dtor(&queue->listeners);
+
+    /* A framework's callbacks for erasing a person's data (queue_eraser.c). They delete its own
+     * records, list the jobs nested in a payload, and clean up after a deleted job. */
     zval_ptr_dtor(&queue->eraser);
     zval_ptr_dtor(&queue->list_embedded);
     zval_ptr_dtor(&queue->job_deleted);
@@ -84,11 +92,45 @@ void php_jobq_queues_disconnect(void)
 {
     jobq_connection_cache_clear(JQG(connections));
     for (php_jobq_queue *queue = JQG(queues); queue; queue = queue->next) {
-        if (queue->queue && Z_ISUNDEF(queue->parent) &&
+        if (queue->queue && !is_view(queue) &&
             strcmp(jobq_queue_driver(queue->queue), "memory") != 0) {
             jobq_queue_disconnect(queue->queue);
         }
     }
+}
+
+/* In tests, Testing\MemoryTransactions imitates transactions for the memory store. This lets it
+ * catch up with the application's commits and rollbacks. Returns false if that throws. */
+static inline bool sync_test_transactions(void)
+{
+    if (EXPECTED(Z_TYPE(JQG(test_transactions)) != IS_OBJECT) || EG(exception)) {
+        return true;
+    }
+    zend_call_method_with_0_params(Z_OBJ(JQG(test_transactions)), NULL, NULL, "check", NULL);
+    return !EG(exception);
+}
+
+/* Returns the Queue that stands in for `queue` because of a test, or else `queue` itself. */
+static inline php_jobq_queue *redirect_for_test(php_jobq_queue *queue)
+{
+    if (UNEXPECTED(php_jobq_queue_is_replaced(queue))) {
+        return php_jobq_queue_from(Z_OBJ(JQG(test_queue)));
+    }
+    /* A view of a memory store has no library handle. If it is used after its test has ended, its
+     * parent pushes instead. */
+    const bool is_memory_view = !queue->queue && is_view(queue);
+    return UNEXPECTED(is_memory_view) ? php_jobq_queue_root(queue) : queue;
+}
+
+/* Tells an idle view whether its connection is in a transaction. Returns false after throwing. */
+static bool prepare_view(php_jobq_queue *view)
+{
+    if (UNEXPECTED(view->is_executing)) {
+        zend_throw_error(NULL, "cannot use a view while its connection executes a push; call "
+                               "using() again for another view");
+        return false;
+    }
+    return php_jobq_view_sync_transaction(view);
 }
 
 /* Returns the Queue on which a push acts: the object itself, which may be a view, or the test's
@@ -96,34 +138,17 @@ void php_jobq_queues_disconnect(void)
 php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
-    /* In tests, Testing\MemoryTransactions imitates transactions for the memory store. Its check()
-     * catches up with the application's commits and rollbacks before the store is used. */
-    if (UNEXPECTED(Z_TYPE(JQG(test_transactions)) == IS_OBJECT) && !EG(exception)) {
-        zend_call_method_with_0_params(Z_OBJ(JQG(test_transactions)), NULL, NULL, "check", NULL);
-        if (EG(exception)) {
-            return NULL;
-        }
+    if (!sync_test_transactions()) {
+        return NULL;
     }
-    /* A view of a memory store has no handle of its own. If it is used after its test has ended,
-     * its parent pushes instead. */
-    if (UNEXPECTED(!queue->queue)) {
-        queue = php_jobq_queue_root(queue);
-    }
-    if (UNEXPECTED(php_jobq_queue_is_replaced(queue))) {
-        queue = php_jobq_queue_from(Z_OBJ(JQG(test_queue)));
-    }
-    if (UNEXPECTED(!queue->queue)) {
+    queue = redirect_for_test(queue);
+
+    const bool is_constructed = queue->queue != NULL;
+    if (UNEXPECTED(!is_constructed)) {
         zend_throw_error(NULL, "the Queue's constructor was not called");
         return NULL;
     }
-    if (UNEXPECTED(queue->is_executing)) {
-        zend_throw_error(NULL, "cannot use a view while its connection executes a push; call "
-                               "using() again for another view");
-        return NULL;
-    }
-
-    const bool is_view = !Z_ISUNDEF(queue->parent);
-    if (is_view && !php_jobq_view_sync_transaction(queue)) {
+    if (is_view(queue) && !prepare_view(queue)) {
         return NULL;
     }
     return queue;
@@ -260,6 +285,9 @@ ZEND_METHOD(JobQueue_Queue, on)
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
 
+/* Redirects every Queue to a test's `queue`, or ends the redirection if that is NULL. A test has no
+ * worker, so a method that waits for a job calls the closure `run_jobs` to run the queued jobs.
+ * `transactions` is the test's Testing\MemoryTransactions. Both are optional. */
 void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions)
 {
     php_jobq_assign(&JQG(test_transactions), transactions ? transactions : &EG(uninitialized_zval));

@@ -79,7 +79,7 @@ final class JobStamp implements NonSendableStampInterface
     // ---- The handler's result ---------------------------------------------------------------------------------------
 
     /** @internal whether a process pool of jobqueue:work has delivered the job, and so will store $result itself */
-    public bool $inPool = false;
+    public bool $workerStoresResult = false;
 
     /** @internal what the handler has returned, if another message waits for that in Steps::call() */
     public mixed $result = null;

@@ -578,7 +578,7 @@ final class Transport implements
             $stamp->result = $stamp->transport->stepValues()->pack(self::resultOf($envelope));
             if ($stamp->attemptError !== null) {
                 $job->fail(self::causeOf($stamp->attemptError) ?? $stamp->attemptError, undo: false);
-            } elseif ($stamp->inPool) {
+            } elseif ($stamp->workerStoresResult) {
                 $job->delete(); // The worker is jobqueue:work, which stores $stamp->result itself.
             } else {
                 $job->done($stamp->result);

@@ -10,8 +10,7 @@
  * - one of its "selectors", the rules that match its name ("export"), a tag or an argument;
  * - its whole queue.
  *
- * The jobs of one group that have the same selectors wait in one line, a "lane". The `group` field
- * of a stored job names its lane: the group, followed by a suffix for the selectors.
+ * The jobs of one group that have the same selectors wait in one line, a "lane".
  */
 #include "api/admin/blocked.h"
 
@@ -23,17 +22,28 @@ typedef struct {
     const char *concurrency, *rate;
 } cause_names;
 
+/* A stored job's `group` field has two parts: the group's name, and a suffix for the job's lane. */
+static jobq_slice group_name_of(const jobq_record *job)
+{
+    return jobq__lane_group(job->group);
+}
+
+static jobq_slice lane_suffix_of(const jobq_record *job)
+{
+    return jobq__lane_suffix(job->group);
+}
+
 /* Sets the cause "paused" if the job's group or one of its selectors is paused. With several
  * pauses, the latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
-static void explain_pause(jobq_info *info, jobq__queue_state *queue, const jobq__group_state *group,
-                          jobq_slice selectors)
+static void explain_pause(jobq_info *info, jobq__queue_lanes *selector_limits,
+                          const jobq__group_state *group, jobq_slice selectors, int64_t now_ms)
 {
     int64_t until_ms = group->usage.rule.paused_until_ms;
 
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         until_ms =
-            jobq__max(until_ms, jobq__selector_usage_get(&queue->lanes, id).rule.paused_until_ms);
-    if (until_ms <= queue->lanes.txn->now_ms)
+            jobq__max(until_ms, jobq__selector_usage_get(selector_limits, id).rule.paused_until_ms);
+    if (until_ms <= now_ms)
         return;
     info->blocked_by = "paused";
     info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
@@ -56,7 +66,8 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
 }
 
 /* Checks the limits on the job's name, then those on its tags, and then those on its arguments. */
-static void explain_selectors(jobq_info *info, jobq__queue_state *queue, jobq_slice selectors)
+static void explain_selectors(jobq_info *info, jobq__queue_lanes *selector_limits,
+                              jobq_slice selectors)
 {
     static const cause_names names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
                                         [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
@@ -64,16 +75,19 @@ static void explain_selectors(jobq_info *info, jobq__queue_state *queue, jobq_sl
 
     for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
         for (jobq_slice rest = selectors, id; jobq__selectors_next(&rest, &id);)
-            if (jobq__selector_kind(queue->lanes.rules, id) == kind)
-                explain_limit(info, jobq__selector_usage_get(&queue->lanes, id), names[kind]);
+            if (jobq__selector_kind(selector_limits->rules, id) == kind)
+                explain_limit(info, jobq__selector_usage_get(selector_limits, id), names[kind]);
 }
 
-/* In a group that runs its jobs in push order, an unlimited "email" job has to wait behind an
- * "export" job whose limit is used up. The lane stores which selectors it is waiting for, so this
- * checks whether those still allow no job. */
-static bool is_behind_held_job(jobq__queue_state *queue, const jobq__lane *lane)
+/* Whether the job waits because of an earlier job's limit. Suppose that a group runs its jobs in
+ * push order, and has an "export" and then an "email". While the limit on exports is used up, the
+ * email cannot start either, and its lane records that it awaits the selector "export". */
+static bool waits_for_earlier_jobs_limit(jobq__queue_lanes *selector_limits, const jobq__lane *lane)
 {
-    return jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0;
+    const jobq_slice awaited_selectors = lane->stored_condition.selectors;
+    const int64_t allowed_starts = jobq__selectors_room(selector_limits, awaited_selectors);
+
+    return allowed_starts == 0;
 }
 
 /* Sets the job's `blocked_by`. The first cause found wins, so pauses and the more specific limits
@@ -84,12 +98,13 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
     const jobq_record *job = info->record;
     const jobq_slice selectors =
         jobq__selectors_for_job(txn, &queue->rules, job->name, job->header, job->body);
-    const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
+    const jobq__lane *lane = jobq__lane_get(txn, &group->base, lane_suffix_of(job));
+    jobq__queue_lanes *selector_limits = &queue->lanes; /* the rule and usage of each selector */
 
-    explain_pause(info, queue, group, selectors);
+    explain_pause(info, selector_limits, group, selectors, txn->now_ms);
     explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
-    explain_selectors(info, queue, selectors);
-    if (!info->blocked_by && is_behind_held_job(queue, lane))
+    explain_selectors(info, selector_limits, selectors);
+    if (!info->blocked_by && waits_for_earlier_jobs_limit(selector_limits, lane))
         info->blocked_by = "ordered_held";
     explain_limit(info, queue->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
@@ -114,11 +129,11 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     jobq__queue_state_prefetch(&txn);
     for (size_t i = 0; i < count; i++)
         if (infos[i]->record->state == JOBQ_BLOCKED)
-            jobq__group_state_prefetch(&txn, jobq__lane_group(infos[i]->record->group));
+            jobq__group_state_prefetch(&txn, group_name_of(infos[i]->record));
     jobq__queue_state_load(&txn, &state);
 
     for (size_t i = 0; i < count; i++) {
-        const jobq_slice name = jobq__lane_group(infos[i]->record->group);
+        const jobq_slice name = group_name_of(infos[i]->record);
 
         if (infos[i]->record->state != JOBQ_BLOCKED)
             continue;

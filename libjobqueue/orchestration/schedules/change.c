@@ -4,17 +4,17 @@
  * times, its "ticks". Each change takes the claim (lock) of the schedule's queue, so that it cannot
  * interleave with a tick.
  *
- * A schedule is stored in the key-value map of its job's queue, but callers know only its name. A
- * store-wide index, the map of JOBQ__INDEX_QUEUE, therefore has a "location" for each name, such as
- * "daily-report is in the queue mail". Every operation uses optimistic concurrency:
+ * A schedule is stored in the key-value map of its job's queue, but callers know only its name. An
+ * index therefore has a "location" for each name, such as "daily-report is in the queue mail". Only
+ * queues have maps, so the index uses that of an internal queue, JOBQ__INDEX_QUEUE.
  *
- * 1. It reads the location (run_attempts), and calls its try_* function.
- * 2. That function writes in one or more "steps", each a transaction on one queue (run_step).
- * 3. Each step first checks the location. If another process has changed it, the step returns
- *    LOCATION_CHANGED, and the operation starts again.
+ * Another process may move the schedule at any time, so operations use optimistic concurrency. For
+ * example, to pause a schedule:
  *
- * The file has the helpers for reading and for locations, then the steps, then the protocol for
- * moving a schedule to another queue, and finally the public operations.
+ * 1. retry_with_location reads the location, and calls try_set_paused.
+ * 2. try_set_paused passes the function put_paused to commit_write.
+ * 3. commit_write calls put_paused in a transaction. If the location is out of date, it returns
+ *    LOCATION_CHANGED instead, and the operation starts again at 1.
  *
  * A slice is "absent" if its pointer is NULL. jobq__txn_fail makes a transaction fail if it is
  * given a negative code, and ignores other values.
@@ -26,8 +26,8 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-/* A return value that makes run_attempts start again. It differs from the other values that these
- * functions return: 0, a jobq_schedule_change, or a negative error code. */
+/* Makes retry_with_location start again. Every other int that a static function here returns is 0
+ * or a negative error code. */
 enum { LOCATION_CHANGED = 100 };
 /* An attempt is repeated only if another process has made progress. */
 enum { MAX_ATTEMPTS = 100 };
@@ -45,10 +45,11 @@ typedef struct {
 typedef struct {
     jobq__store *store;
     jobq_slice name;
-    jobq_batch *memory;           /* owns the bytes that the call reads or encodes */
-    const jobq__schedule *wanted; /* the definition to store, or NULL */
-    bool paused;                  /* for set_paused: the new state */
-    jobq__schedule *found_out;    /* for find: receives the result */
+    jobq_batch *memory;                /* owns the bytes that the call reads or encodes */
+    const jobq__schedule *wanted;      /* the definition to store, or NULL */
+    bool paused;                       /* for pausing: the new state */
+    jobq__schedule *found_out;         /* for find: receives the result */
+    jobq_schedule_change *outcome_out; /* for store and restore: receives what has changed */
 
     /* The location as this call last read or wrote it: */
     jobq_slice encoded_location;
@@ -83,15 +84,17 @@ static int read_key(const change *self, jobq_slice queue, jobq__key_kind kind,
     return rc;
 }
 
-/* Returns 1, 0 if the queue has no such schedule, or an error code. */
-static int read_schedule(const change *self, jobq_slice queue, jobq__schedule *schedule_out)
+/* Sets whether the queue has the schedule, and decodes it if so. */
+static int read_schedule(const change *self, jobq_slice queue, jobq__schedule *schedule_out,
+                         bool *exists_out)
 {
     jobq_slice value;
     const int rc = read_key(self, queue, JOBQ__KEY_SCHEDULE, &value);
 
+    *exists_out = value.p != NULL;
     if (rc < 0 || !value.p)
         return rc;
-    return jobq__schedule_decode(value, schedule_out) ? 1
+    return jobq__schedule_decode(value, schedule_out) ? 0
                                                       : jobq__schedule_fail_unreadable(self->name);
 }
 
@@ -144,37 +147,40 @@ static int check_location(const change *self)
     return jobq__slice_equal(entry, self->encoded_location) ? 0 : LOCATION_CHANGED;
 }
 
+/* ---- writing in a transaction ---------------------------------------------------------------- */
+
 /* The part of a change that happens in one transaction. */
-typedef void step_function(jobq__txn *txn, const change *self, const void *argument);
+typedef void txn_writer(jobq__txn *txn, const change *self, const void *argument);
 
 typedef struct {
     const change *self;
-    step_function *step;
+    txn_writer *write;
     const void *argument;
     bool location_changed; /* output */
-} step_call;
+} pending_write;
 
-static void run_step_in_txn(jobq__txn *txn, void *user_data)
+static void write_if_location_unchanged(jobq__txn *txn, void *user_data)
 {
-    step_call *call = user_data;
+    pending_write *call = user_data;
     const int rc = check_location(call->self);
 
     jobq__txn_fail(txn, rc);
     call->location_changed = rc == LOCATION_CHANGED;
     if (rc == 0)
-        call->step(txn, call->self, call->argument);
+        call->write(txn, call->self, call->argument);
 }
 
-/* Runs `step` in a transaction on `queue`, unless the location has changed. Returns 0,
+/* Runs `write` in a transaction on `queue`, unless the location has changed. Returns 0,
  * LOCATION_CHANGED or an error code.
  *
  * The location may still change between the check and the commit. That is safe: the other process
  * must take this queue's claim before it touches the schedule, and losing the claim makes this
  * commit fail. */
-static int run_step(const change *self, jobq_slice queue, step_function *step, const void *argument)
+static int commit_write(const change *self, jobq_slice queue, txn_writer *write,
+                        const void *argument)
 {
-    step_call call = {.self = self, .step = step, .argument = argument};
-    const int rc = jobq__txn_run(self->store, queue, run_step_in_txn, &call);
+    pending_write call = {.self = self, .write = write, .argument = argument};
+    const int rc = jobq__txn_run(self->store, queue, write_if_location_unchanged, &call);
 
     return rc == 0 && call.location_changed ? LOCATION_CHANGED : rc;
 }
@@ -196,7 +202,7 @@ static int keep_encoded(change *self, jobq__buf *encoded, jobq_slice *copy_out)
 }
 
 /* Stores `location` in the index, or deletes the entry if `location` names no queue. Returns like
- * run_step. */
+ * commit_write. */
 static int replace_location(change *self, schedule_location location)
 {
     jobq__buf encoded = {0};
@@ -209,7 +215,7 @@ static int replace_location(change *self, schedule_location location)
     }
 
     if (rc == 0)
-        rc = run_step(self, JOBQ__INDEX_QUEUE, put_location, &new_entry);
+        rc = commit_write(self, JOBQ__INDEX_QUEUE, put_location, &new_entry);
     if (rc == 0) {
         self->encoded_location = new_entry;
         self->location = location;
@@ -217,7 +223,7 @@ static int replace_location(change *self, schedule_location location)
     return rc;
 }
 
-/* ---- steps in the schedule's queue ----------------------------------------------------------- */
+/* ---- writes in the schedule's queue ---------------------------------------------------------- */
 
 /* Makes the schedule continue with the first tick after now. */
 static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
@@ -244,7 +250,7 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
-static void set_paused(jobq__txn *txn, const change *self, const void *argument)
+static void put_paused(jobq__txn *txn, const change *self, const void *argument)
 {
     const bool paused = *(const bool *)argument;
     jobq__schedule schedule;
@@ -291,11 +297,10 @@ static void put_definition(jobq__txn *txn, const change *self, const void *defin
 {
     jobq__schedule schedule = *(const jobq__schedule *)definition;
     jobq__schedule old = {0};
-    int existed = jobq__schedule_get(txn, self->name, &old);
+    bool existed = jobq__schedule_get(txn, self->name, &old);
 
     if (!existed && !txn->error)
-        existed = read_schedule(self, self->location.old_queue, &old);
-    jobq__txn_fail(txn, existed);
+        jobq__txn_fail(txn, read_schedule(self, self->location.old_queue, &old, &existed));
     if (txn->error)
         return;
 
@@ -308,17 +313,19 @@ static void put_definition(jobq__txn *txn, const change *self, const void *defin
     put_with_timer(txn, &schedule, old.next_ms);
 }
 
-/* Stores a moving schedule in its new queue, from the definition that its location carries. */
-static void put_moved(jobq__txn *txn, const change *self, const void *argument)
-{
-    const jobq_slice *encoded_definition = argument;
-    jobq__schedule schedule;
+/* ---- moving ---------------------------------------------------------------------------------- */
 
-    if (jobq__schedule_decode(*encoded_definition, &schedule))
-        put_definition(txn, self, &schedule);
-    else
-        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(self->name));
-}
+/* A schedule moves when a new definition gives its job another queue. No commit spans two queues,
+ * so that takes five steps:
+ *
+ * 1. Set the location to the old queue, the new queue and the new definition.
+ * 2. Stop the ticks in the old queue.
+ * 3. Store the schedule in the new queue, with the next tick of the old one.
+ * 4. Delete the schedule from the old queue.
+ * 5. Set the location to the new queue alone.
+ *
+ * A removal omits steps 2 and 3. If the process dies after step 1, the location has all that the
+ * next writer needs to complete the move. */
 
 /* Keeps a moving schedule from pushing jobs in its old queue, so that no tick runs in both queues.
  * The field `held` is the reason why a schedule cannot push at present. */
@@ -331,6 +338,18 @@ static void stop_ticks(jobq__txn *txn, const change *self, const void *unused)
         return;
     schedule.held = JOBQ__HELD_MOVING;
     jobq__schedule_put(txn, &schedule);
+}
+
+/* Stores a moving schedule in its new queue, from the definition that its location carries. */
+static void put_moved(jobq__txn *txn, const change *self, const void *argument)
+{
+    const jobq_slice *encoded_definition = argument;
+    jobq__schedule schedule;
+
+    if (jobq__schedule_decode(*encoded_definition, &schedule))
+        put_definition(txn, self, &schedule);
+    else
+        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(self->name));
 }
 
 static bool is_only_schedule(jobq__txn *txn, jobq_slice name)
@@ -354,20 +373,6 @@ static void delete_schedule(jobq__txn *txn, const change *self, const void *unus
     jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, self->name));
 }
 
-/* ---- moving ---------------------------------------------------------------------------------- */
-
-/* A schedule moves when a new definition gives its job another queue. No commit spans two queues,
- * so that takes five steps:
- *
- * 1. Set the location to the old queue, the new queue and the new definition.
- * 2. Stop the ticks in the old queue.
- * 3. Store the schedule in the new queue, with the next tick of the old one.
- * 4. Delete the schedule from the old queue.
- * 5. Set the location to the new queue alone.
- *
- * A removal omits steps 2 and 3. If the process dies after step 1, the location has all that the
- * next writer needs to complete the move. */
-
 /* Completes the move or removal that the location describes. Any process may do so, because each
  * step can be repeated. Returns LOCATION_CHANGED if another process was faster. */
 static int finish_move(change *self)
@@ -376,12 +381,12 @@ static int finish_move(change *self)
     int rc = 0;
 
     if (move.queue.p) {
-        rc = run_step(self, move.old_queue, stop_ticks, NULL);
+        rc = commit_write(self, move.old_queue, stop_ticks, NULL);
         if (rc == 0)
-            rc = run_step(self, move.queue, put_moved, &move.definition);
+            rc = commit_write(self, move.queue, put_moved, &move.definition);
     }
     if (rc == 0)
-        rc = run_step(self, move.old_queue, delete_schedule, NULL);
+        rc = commit_write(self, move.old_queue, delete_schedule, NULL);
     return rc ? rc : replace_location(self, (schedule_location){.queue = move.queue});
 }
 
@@ -418,7 +423,7 @@ static int move_or_remove(change *self, bool *existed_out)
 
 /* Calls `attempt` with the current location, and again while it returns LOCATION_CHANGED. An
  * attempt to write first completes a move that is in progress or was interrupted. */
-static int run_attempts(change *self, int (*attempt)(change *self), bool writes)
+static int retry_with_location(change *self, int (*attempt)(change *self), bool writes)
 {
     for (int i = 0; i < MAX_ATTEMPTS; i++) {
         int rc = read_location(self);
@@ -443,7 +448,7 @@ static int run_change(change self, int (*attempt)(change *self))
     int rc;
 
     self.memory = &memory;
-    rc = run_attempts(&self, attempt, /* writes */ true);
+    rc = retry_with_location(&self, attempt, /* writes */ true);
     jobq__batch_free(&memory);
     return rc;
 }
@@ -454,13 +459,13 @@ static int try_find(change *self)
 {
     /* A move writes to the new queue before it deletes from the old one. Reading the new queue
      * first could miss the schedule in both. */
-    int found = read_schedule(self, self->location.old_queue, self->found_out);
-    int rc;
+    bool found;
+    int rc = read_schedule(self, self->location.old_queue, self->found_out, &found);
 
-    if (found == 0)
-        found = read_schedule(self, self->location.queue, self->found_out);
-    if (found != 0)
-        return found < 0 ? found : 0;
+    if (rc == 0 && !found)
+        rc = read_schedule(self, self->location.queue, self->found_out, &found);
+    if (rc != 0 || found)
+        return rc;
     rc = check_location(self);
     return rc ? rc : fail_not_found(self->name);
 }
@@ -470,7 +475,7 @@ int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
 {
     jobq__schedule found = {0};
     change self = {.store = store, .name = name, .memory = memory, .found_out = &found};
-    const int rc = run_attempts(&self, try_find, /* writes */ false);
+    const int rc = retry_with_location(&self, try_find, /* writes */ false);
 
     if (rc == 0)
         *schedule_out = found;
@@ -526,8 +531,9 @@ int jobq__schedule_remove(jobq__store *store, jobq_slice name)
 
 static int try_set_paused(change *self)
 {
-    return self->location.queue.p ? run_step(self, self->location.queue, set_paused, &self->paused)
-                                  : fail_not_found(self->name);
+    return self->location.queue.p
+               ? commit_write(self, self->location.queue, put_paused, &self->paused)
+               : fail_not_found(self->name);
 }
 
 int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
@@ -556,24 +562,22 @@ static bool must_restart_ticks(const jobq__schedule *stored)
 static int store_in_place(change *self)
 {
     jobq__schedule stored = {0};
-    const int existed = read_schedule(self, self->location.queue, &stored);
-    const bool is_unchanged = existed > 0 && has_same_definition(self->wanted, &stored);
+    bool existed;
+    const int rc = read_schedule(self, self->location.queue, &stored, &existed);
 
-    if (existed < 0)
-        return existed;
-    if (!is_unchanged || must_restart_ticks(&stored)) {
-        const int rc = run_step(self, self->location.queue, put_definition, self->wanted);
-
-        if (rc != 0)
-            return rc;
+    if (rc < 0)
+        return rc;
+    if (existed && has_same_definition(self->wanted, &stored)) {
+        *self->outcome_out = JOBQ_SCHEDULE_UNCHANGED;
+        if (!must_restart_ticks(&stored))
+            return 0;
+    } else {
+        *self->outcome_out = existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
     }
-    if (is_unchanged)
-        return JOBQ_SCHEDULE_UNCHANGED;
-    return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
+    return commit_write(self, self->location.queue, put_definition, self->wanted);
 }
 
-/* Stores self->wanted. The schedule is in the right queue already, or is new, or must move. Returns
- * a jobq_schedule_change, LOCATION_CHANGED or an error code. */
+/* Stores self->wanted. The schedule is in the right queue already, or is new, or must move. */
 static int try_store(change *self)
 {
     const jobq_slice queue = self->wanted->job.queue;
@@ -595,12 +599,18 @@ static int try_store(change *self)
     rc = move_or_remove(self, &existed);
     if (rc != 0)
         return rc;
-    return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
+    *self->outcome_out = existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
+    return 0;
 }
 
 int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
 {
-    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
+    jobq_schedule_change outcome = JOBQ_SCHEDULE_UNCHANGED;
+    const change self = {
+        .store = store, .name = wanted->name, .wanted = wanted, .outcome_out = &outcome};
+    const int rc = run_change(self, try_store);
+
+    return rc ? rc : (int)outcome;
 }
 
 /* ---- restoring a declared schedule ----------------------------------------------------------- */
@@ -608,8 +618,8 @@ int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
 /* A running worker restores its schedules in case they were removed or overwritten since it stored
  * them. */
 
-/* Returns 1 if a live worker declares this definition, 0 or an error code. */
-static int has_declaring_worker(change *self, const jobq__schedule *schedule)
+/* Sets whether a live worker declares this definition. */
+static int find_declaration(change *self, const jobq__schedule *schedule, bool *found_out)
 {
     jobq__buf line = {0};
     jobq_batch workers = {0};
@@ -621,7 +631,7 @@ static int has_declaring_worker(change *self, const jobq__schedule *schedule)
     if (rc == 0)
         rc = jobq__store_workers(self->store, &workers);
     if (rc == 0)
-        rc = jobq__declaration_is_listed(declaration, workers.first_worker);
+        *found_out = jobq__declaration_is_listed(declaration, workers.first_worker);
     jobq__batch_free(&workers);
     return rc;
 }
@@ -634,25 +644,30 @@ static int has_declaring_worker(change *self, const jobq__schedule *schedule)
 static int try_restore(change *self)
 {
     jobq__schedule stored = {0};
-    const int exists = read_schedule(self, self->location.queue, &stored);
-    int is_declared;
+    bool exists, is_declared = false;
+    int rc = read_schedule(self, self->location.queue, &stored, &exists);
 
-    if (exists < 0)
-        return exists;
+    *self->outcome_out = JOBQ_SCHEDULE_UNCHANGED;
+    if (rc < 0)
+        return rc;
     if (!exists)
         return try_store(self);
     if (has_same_definition(self->wanted, &stored) &&
         jobq__slice_equal(self->wanted->job.queue, stored.job.queue))
-        return JOBQ_SCHEDULE_UNCHANGED;
+        return 0;
 
-    is_declared = has_declaring_worker(self, &stored);
-    if (is_declared < 0)
-        return is_declared;
-    return is_declared ? JOBQ_SCHEDULE_UNCHANGED : try_store(self);
+    rc = find_declaration(self, &stored, &is_declared);
+    if (rc < 0)
+        return rc;
+    return is_declared ? 0 : try_store(self);
 }
 
 int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted)
 {
-    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted},
-                      try_restore);
+    jobq_schedule_change outcome = JOBQ_SCHEDULE_UNCHANGED;
+    const change self = {
+        .store = store, .name = wanted->name, .wanted = wanted, .outcome_out = &outcome};
+    const int rc = run_change(self, try_restore);
+
+    return rc ? rc : (int)outcome;
 }

@@ -16,7 +16,7 @@
  *     STEP        its record
  *     UNDO        the record of its undo
  *     GENERATION  a number that is hashed into its idempotency key
- *     DISCARDED   a copy of a discarded record; see discard_step
+ *     DISCARDED   a copy of a discarded record; see back_up_record
  *
  * A "fence" is the serial number of a run of the job.
  *
@@ -29,19 +29,29 @@
 /* ---- reading and writing attachments --------------------------------------------------------- */
 
 typedef struct {
-    /* The input. It counts the job's `pending` and `done` undos. Its `items` are all of the job's
-     * attachments, and so include the steps. */
-    const jobq__undos *undos;
+    const jobq_kv *attachments; /* all that the job has now */
+    size_t attachment_count;
+    const jobq__undos *undos; /* how many undos are pending and done */
     jobq__arena *arena;
     jobq__attachment_writes *out;
     bool is_out_of_memory;
 } write_list;
 
+static write_list new_write_list(const jobq__undos *undos, jobq__arena *arena,
+                                 jobq__attachment_writes *out)
+{
+    return (write_list){.attachments = undos->items,
+                        .attachment_count = undos->item_count,
+                        .undos = undos,
+                        .arena = arena,
+                        .out = out};
+}
+
 /* Makes room for all writes: at most two per attachment, and the deletion of the undo request.
  * Returns false if out of memory. */
 static bool allocate_writes(write_list *list)
 {
-    const size_t size = (2 * list->undos->item_count + 1) * sizeof(jobq_kv);
+    const size_t size = (2 * list->attachment_count + 1) * sizeof(jobq_kv);
 
     *list->out = (jobq__attachment_writes){jobq__arena_alloc(list->arena, size), 0};
     return list->out->items != NULL;
@@ -53,13 +63,13 @@ static void add_deletion(const write_list *list, jobq_slice key)
 }
 
 /* Adds a write of the step's attachment with this key type, and frees `value`. */
-static void add_write(write_list *list, char key_type, const jobq__stored_step *step,
+static void add_write(write_list *list, char key_type, const char *step_name, int64_t occurrence,
                       jobq__buf *value)
 {
     jobq_kv *write = &list->out->items[list->out->count++];
     jobq__step_key key;
 
-    jobq__step_key_make(&key, key_type, step->name, step->occurrence);
+    jobq__step_key_make(&key, key_type, step_name, occurrence);
     write->key = jobq__arena_slice(list->arena, key.bytes, key.n);
     write->value = jobq__arena_slice(list->arena, value->p, value->n);
     list->is_out_of_memory |= value->failed || !write->key.p || !write->value.p;
@@ -71,21 +81,21 @@ static void add_record_write(write_list *list, char key_type, const jobq__stored
     jobq__buf encoded = {0};
 
     jobq__step_record_encode(&encoded, &step->record);
-    add_write(list, key_type, step, &encoded);
+    add_write(list, key_type, step->name, step->occurrence, &encoded);
 }
 
 /* Gives an undone step a new idempotency key: its generation becomes the number of the run that
  * undid it. Also deletes the record of the undo, so that the step can be undone again. */
-static void renew_key_and_delete_undo(write_list *list, const jobq__stored_step *step,
-                                      const jobq__step_record *undo)
+static void renew_key_and_delete_undo(write_list *list, const char *step_name, int64_t occurrence,
+                                      int64_t undone_in_fence)
 {
     jobq__buf generation = {0};
     jobq__step_key key;
     jobq_slice copy;
 
-    jobq__encode_int(&generation, undo->done_in_fence);
-    add_write(list, JOBQ__KEY_GENERATION, step, &generation);
-    jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence);
+    jobq__encode_int(&generation, undone_in_fence);
+    add_write(list, JOBQ__KEY_GENERATION, step_name, occurrence, &generation);
+    jobq__step_key_make(&key, JOBQ__KEY_UNDO, step_name, occurrence);
     copy = jobq__arena_slice(list->arena, key.bytes, key.n);
     list->is_out_of_memory |= !copy.p;
     add_deletion(list, copy);
@@ -93,11 +103,11 @@ static void renew_key_and_delete_undo(write_list *list, const jobq__stored_step 
 
 /* Reads the step's undo or its discarded copy, depending on `key_type`. Returns false if that is
  * missing or unreadable. */
-static bool read_related_record(const jobq__undos *undos, char key_type,
+static bool read_related_record(const write_list *list, char key_type,
                                 const jobq__stored_step *step, jobq__step_record *out)
 {
-    const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, key_type,
-                                                         step->name, step->occurrence);
+    const jobq_slice stored = jobq__step_attachment_find(list->attachments, list->attachment_count,
+                                                         key_type, step->name, step->occurrence);
 
     return stored.p && jobq__step_record_decode(stored, out);
 }
@@ -112,9 +122,17 @@ static bool has_child_jobs(const jobq__stored_step *step)
     return step->record.flow_id != NULL;
 }
 
-/* Makes a failed step run again although its record is kept. Suppose that "ship" failed in run 3.
- * Its failed_in_fence is then 3, which makes a retry repeat it. If the handler caught the failure
- * and went on, the field was cleared, so that later runs replay the failure. This sets it again. */
+/* A failed step normally records the run in which it failed, and a retry after that run repeats the
+ * step. If the handler caught the failure and went on, the step records NO_FENCE instead, and later
+ * runs replay the failure. */
+enum { NO_FENCE = 0 };
+
+static bool has_uncaught_failure(const jobq__step_record *record)
+{
+    return record->state != JOBQ_STEP_DONE && record->failed_in_fence != NO_FENCE;
+}
+
+/* Makes a failed step run again, even if its failure was caught. */
 static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
 {
     record->failed_in_fence = fence;
@@ -135,7 +153,7 @@ static void discard_unless_in_effect(write_list *list, jobq__stored_step step)
 
     /* Without an undo, the work of child jobs is still in effect, and new children would do it a
      * second time. The record, which links to the existing children, is therefore kept. */
-    if (has_child_jobs(&step) && !read_related_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
+    if (has_child_jobs(&step) && !read_related_record(list, JOBQ__KEY_UNDO, &step, &undo)) {
         if (jobq__step_has_failed(&step.record)) {
             mark_failure_for_retry(&step.record, undos->last_fence);
             add_record_write(list, JOBQ__KEY_STEP, &step);
@@ -147,8 +165,8 @@ static void discard_unless_in_effect(write_list *list, jobq__stored_step step)
 
 static void discard_steps_not_in_effect(write_list *list)
 {
-    for (size_t i = 0; i < list->undos->item_count; i++) {
-        const jobq_kv item = list->undos->items[i];
+    for (size_t i = 0; i < list->attachment_count; i++) {
+        const jobq_kv item = list->attachments[i];
         jobq__stored_step step;
 
         if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
@@ -158,21 +176,27 @@ static void discard_steps_not_in_effect(write_list *list)
     }
 }
 
+static void renew_keys_of_undone_steps(write_list *list)
+{
+    jobq__stored_step undo; /* has the name and occurrence of the step that it reverses */
+
+    for (size_t i = 0; i < list->attachment_count; i++)
+        if (jobq__stored_step_read(list->attachments[i], JOBQ__KEY_UNDO, &undo) &&
+            undo.record.state == JOBQ_STEP_DONE)
+            renew_key_and_delete_undo(list, undo.name, undo.occurrence, undo.record.done_in_fence);
+}
+
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out)
 {
-    write_list list = {.undos = undos, .arena = arena, .out = out};
-    jobq__stored_step undo;
+    write_list list = new_write_list(undos, arena, out);
 
     if (!allocate_writes(&list))
         return jobq__error_nomem();
     /* If no undo has run, all steps still have their effects, and are kept. */
     if (undos->done > 0)
         discard_steps_not_in_effect(&list);
-    for (size_t i = 0; i < undos->item_count; i++)
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
-            undo.record.state == JOBQ_STEP_DONE)
-            renew_key_and_delete_undo(&list, &undo, &undo.record);
+    renew_keys_of_undone_steps(&list);
     /* This attachment holds the decision to undo the job, which no longer applies. */
     add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return list.is_out_of_memory ? jobq__error_nomem() : 0;
@@ -194,45 +218,57 @@ static bool must_repeat(const jobq__step_record *step, const jobq__step_record *
 }
 
 /* Whether the step was undone because the handler caught its failure and continued. */
-static bool was_caught_and_undone(const jobq__undos *undos, const jobq__stored_step *step,
+static bool was_caught_and_undone(const write_list *list, const jobq__stored_step *step,
                                   jobq__step_record *undo_out)
 {
-    return read_related_record(undos, JOBQ__KEY_UNDO, step, undo_out) &&
+    return read_related_record(list, JOBQ__KEY_UNDO, step, undo_out) &&
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
-/* Whether an earlier retry has kept a copy of the record (see discard_step) that must not be
- * overwritten. For example, the step succeeded at first, and failed when that retry repeated it. */
-static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *step)
-{
-    jobq__step_record copy;
-
-    return read_related_record(undos, JOBQ__KEY_DISCARDED, step, &copy) &&
-           jobq__step_prefers_copy(&copy, &step->record);
-}
-
-/* Deletes the record of a step, unless it records the handler's commit, which is final. Returns 0
- * or JOBQ_EINVAL.
- *
- * While undos are pending, a copy of the record is kept. Suppose that "reserve" and then "charge"
+/* Keeps a copy of a record that pending undos may need. Suppose that "reserve" and then "charge"
  * have succeeded, and that "reserve" fails when it is repeated. The charge must now be refunded,
  * but the handler only gets to that code by replaying the old, successful outcome of "reserve". */
-static int discard_step(write_list *list, const jobq__stored_step *step)
+static void back_up_record(write_list *list, const jobq__stored_step *step)
+{
+    jobq__step_record earlier_copy;
+
+    /* A second retry must not overwrite that success with the failure. */
+    if (read_related_record(list, JOBQ__KEY_DISCARDED, step, &earlier_copy) &&
+        jobq__step_prefers_copy(&earlier_copy, &step->record))
+        return;
+    add_record_write(list, JOBQ__KEY_DISCARDED, step);
+}
+
+static bool has_children_to_undo(const write_list *list, const jobq__stored_step *step)
 {
     jobq__step_record undo;
 
+    return has_child_jobs(step) && read_related_record(list, JOBQ__KEY_UNDO, step, &undo) &&
+           undo.state != JOBQ_STEP_DONE;
+}
+
+/* Adds the writes that make a step start afresh. */
+static void reset_step(write_list *list, const jobq__stored_step *step)
+{
+    jobq__step_record undo;
+
+    if (was_caught_and_undone(list, step, &undo))
+        renew_key_and_delete_undo(list, step->name, step->occurrence, undo.done_in_fence);
+    if (list->undos->pending > 0)
+        back_up_record(list, step);
+    add_deletion(list, step->key);
+}
+
+/* Resets a step if that is allowed. Returns 0 or JOBQ_EINVAL. */
+static int discard_step(write_list *list, const jobq__stored_step *step)
+{
     if (step->record.kind == JOBQ_STEP_KIND_COMMIT)
-        return 0;
-    if (has_child_jobs(step) && read_related_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
-        undo.state != JOBQ_STEP_DONE)
+        return 0; /* the handler's commit is final */
+    if (has_children_to_undo(list, step))
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
-    if (was_caught_and_undone(list->undos, step, &undo))
-        renew_key_and_delete_undo(list, step, &undo);
-    if (list->undos->pending > 0 && !has_better_copy(list->undos, step))
-        add_record_write(list, JOBQ__KEY_DISCARDED, step);
-    add_deletion(list, step->key);
+    reset_step(list, step);
     return 0;
 }
 
@@ -244,7 +280,7 @@ static int prepare_starting_step(write_list *list, jobq__stored_step step, int64
     jobq__step_record undo;
 
     if (step.record.state == JOBQ_STEP_DONE || step.record.kind == JOBQ_STEP_KIND_SLEEP ||
-        was_caught_and_undone(list->undos, &step, &undo))
+        was_caught_and_undone(list, &step, &undo))
         return discard_step(list, &step);
     if (jobq__step_has_failed(&step.record))
         mark_failure_for_retry(&step.record, fence);
@@ -266,8 +302,8 @@ static int retry_from_beginning(write_list *list)
 {
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < list->undos->item_count; i++) {
-        const jobq_kv item = list->undos->items[i];
+    for (size_t i = 0; rc == 0 && i < list->attachment_count; i++) {
+        const jobq_kv item = list->attachments[i];
         jobq__stored_step step;
 
         if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
@@ -280,18 +316,16 @@ static int retry_from_beginning(write_list *list)
 
 static int retry_from_step(write_list *list, const jobq__stored_step *from, int64_t fence)
 {
-    const bool has_uncaught_failure =
-        from->record.state != JOBQ_STEP_DONE && from->record.failed_in_fence != 0;
     jobq__stored_step step;
     int rc = 0;
 
     /* Nothing needs to change, because even a plain retry repeats such a step. The handler never
      * got past it, so any steps that started later ran concurrently and do not depend on it. */
-    if (has_uncaught_failure)
+    if (has_uncaught_failure(&from->record))
         return 0;
 
-    for (size_t i = 0; rc == 0 && i < list->undos->item_count; i++)
-        if (jobq__stored_step_read(list->undos->items[i], JOBQ__KEY_STEP, &step) &&
+    for (size_t i = 0; rc == 0 && i < list->attachment_count; i++)
+        if (jobq__stored_step_read(list->attachments[i], JOBQ__KEY_STEP, &step) &&
             must_repeat(&step.record, &from->record))
             rc = discard_step(list, &step);
     /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
@@ -302,7 +336,7 @@ static int retry_from_step(write_list *list, const jobq__stored_step *from, int6
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {
-    write_list list = {.undos = undos, .arena = arena, .out = out};
+    write_list list = new_write_list(undos, arena, out);
     int rc;
 
     if (!allocate_writes(&list))

@@ -12,7 +12,7 @@
  *
  * Other modules add to the request and read their part of the reply, to save calls of their own:
  *
- *   progress      "interim" settlements, which update a job without ending it
+ *   progress      the progress and logs of running jobs
  *   write_ahead   writes that must precede a job's start, such as releasing its unique key
  *   weights       the order of the queues, if they share the worker in fixed proportions
  *   coordination  asks whether a queue's limits, schedules or batches need processing
@@ -85,6 +85,16 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
     return !inflight;
 }
 
+/* Handles the reply to a write that leaves its job reserved. */
+static void handle_update_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                const jobq_settlement *update)
+{
+    if (update->op == JOBQ_OP_PROGRESS)
+        jobq__progress_handle_reply(scheduler, inflight, update->result);
+    else
+        jobq__write_ahead_handle_reply(scheduler, inflight, update);
+}
+
 /* Handles the store's replies to the first n settlements. Those without a reply are sent again in
  * the next exchange. Returns true if a job became ready again. */
 static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
@@ -98,8 +108,8 @@ static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
             continue;
         jobq__coordination_record_settlement(scheduler, scheduler->settlements->jobs[i],
                                              settlement);
-        if (jobq__settlement_is_interim(settlement)) {
-            jobq__progress_complete(scheduler, scheduler->settlements->jobs[i], settlement);
+        if (jobq__settlement_is_update(settlement)) {
+            handle_update_reply(scheduler, scheduler->settlements->jobs[i], settlement);
             continue;
         }
         scheduler->settlements->jobs[i]->status = settlement->result;
@@ -171,7 +181,9 @@ static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int6
      * this call fetches hook jobs, which would run first. */
     if (settles_all && !fetches_hooks)
         jobq__write_ahead_attach(scheduler, exchange);
-    exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
+    if (scheduler->write_ahead->waiting_jobs > 0)
+        exchange->settle_count = jobq__write_ahead_add_writes(scheduler, exchange->settle_count);
+    exchange->settle_count = jobq__progress_add_writes(scheduler, exchange->settle_count);
 }
 
 /* Requests up to `want` jobs, of which `want_rescued` may be rescued ones. */
@@ -249,7 +261,7 @@ static void mark_maybe_settled(jobq__scheduler *scheduler, size_t count)
     for (size_t i = 0; i < count; i++) {
         const jobq_settlement *settlement = &scheduler->settlements->items[i];
 
-        if (settlement->result == JOBQ__UNCONFIRMED && !jobq__settlement_is_interim(settlement))
+        if (settlement->result == JOBQ__UNCONFIRMED && !jobq__settlement_is_update(settlement))
             scheduler->settlements->jobs[i]->maybe_settled = true;
     }
 }

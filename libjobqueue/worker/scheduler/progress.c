@@ -5,16 +5,12 @@
  *
  * 1. The child process that runs the job writes the report to its "slot" of shared memory.
  * 2. jobq__progress_poll copies it to inflight->progress, and sets progress_dirty.
- * 3. At most once a second, jobq__progress_add_settlements adds the dirty progress to the next
- *    "exchange", the store call that acknowledges and fetches jobs. Each write in that call is a
- *    "settlement". This one is "interim", because the job stays reserved.
- * 4. jobq__progress_complete handles the reply, and clears progress_dirty.
+ * 3. At most once a second, jobq__progress_add_writes adds the dirty progress to the next
+ *    "exchange", the store call that acknowledges and fetches jobs.
+ * 4. jobq__progress_handle_reply handles the reply, and clears progress_dirty.
  *
  * If the job ends before step 3, it gets the flag final_progress_dirty instead. Its progress is
  * then stored with its outcome (settlement.c), or by jobq__progress_store_before_retries.
- *
- * Steps 3 and 4 also handle the two other interim settlements, which precede a job's start
- * (write_ahead.h): releasing its unique key, and reporting the start to its rate limit.
  */
 #include "worker/scheduler/progress.h"
 
@@ -26,7 +22,6 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/settlement.h"
-#include "worker/scheduler/write_ahead.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
 /* How often logs are read, and how long a job must have run before its log is stored. */
@@ -200,34 +195,6 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 
 /* ---- writing in the next exchange ------------------------------------------------------------ */
 
-/* Fills entry n of the list of settlements with the write `op` (JOBQ_OP_*) for the job. */
-static void add_settlement(jobq__scheduler *scheduler, size_t n, jobq__inflight *inflight,
-                           uint8_t op)
-{
-    const jobq__delivery *delivery = inflight->delivery;
-    jobq_settlement *out = &scheduler->settlements->items[n];
-
-    *out = (jobq_settlement){.token = delivery->token, .op = op, .counters = delivery->counters};
-    out->id = jobq__slice(delivery->id, strlen(delivery->id));
-    out->queue = jobq__slice(delivery->queue, delivery->queue_n);
-    if (op == JOBQ_OP_PROGRESS)
-        out->stored_result = jobq__slice(inflight->progress.p, inflight->progress.n);
-    scheduler->settlements->jobs[n] = inflight;
-}
-
-/* Appends the writes that precede the starts of jobs to the n settlements so far, and returns the
- * new count. Each job gets one write, so a job that needs two waits for another exchange. */
-static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
-{
-    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first;
-         inflight && n < scheduler->settlements->max; inflight = inflight->next)
-        if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_KEY)
-            add_settlement(scheduler, n++, inflight, JOBQ_OP_FREE_KEY);
-        else if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_RATE)
-            add_settlement(scheduler, n++, inflight, JOBQ_OP_STARTED);
-    return n;
-}
-
 /* Adds the job's log, if it has one, to its progress. Returns whether there is anything to
  * store. */
 static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -245,15 +212,12 @@ static size_t add_progress(jobq__scheduler *scheduler, size_t n)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first;
              inflight && n < scheduler->settlements->max; inflight = inflight->next)
             if (inflight->progress_dirty && prepare_progress(scheduler, inflight))
-                add_settlement(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
+                jobq__settlement_set_update(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
     return n;
 }
 
-/* Appends the interim settlements that are due to the n so far, and returns the new count. */
-size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
+size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n)
 {
-    if (scheduler->write_ahead->waiting_jobs > 0)
-        n = add_start_writes(scheduler, n);
     if (scheduler->jobs->progress_dirty_count > 0 &&
         scheduler->now_ms - scheduler->progress->stored_ms >= PROGRESS_INTERVAL_MS)
         n = add_progress(scheduler, n);
@@ -262,30 +226,7 @@ size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
 
 /* ---- handling the replies -------------------------------------------------------------------- */
 
-bool jobq__settlement_is_interim(const jobq_settlement *settlement)
-{
-    return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS ||
-           settlement->op == JOBQ_OP_STARTED;
-}
-
-/* Handles the reply to a write that precedes the job's start. `flag` is its JOBQ__WRITE_AHEAD_*
- * value. The job must not start if the write was rejected. */
-static void complete_start_write(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t flag,
-                                 int result)
-{
-    inflight->writes_wanted = 0;
-    if (result == 0) {
-        inflight->writes_done |= flag;
-    } else if (result == JOBQ_ELEASE) {
-        jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
-        jobq__jobs_lose_lease(scheduler, inflight);
-    } else {
-        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
-    }
-}
-
-static void complete_progress_write(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                    int result)
+void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight, int result)
 {
     if (result == JOBQ_EBUSY)
         return; /* the job's row was locked, so the progress stays dirty */
@@ -296,18 +237,6 @@ static void complete_progress_write(jobq__scheduler *scheduler, jobq__inflight *
     /* The job is no longer reserved. That is expected if its done statement has completed it. */
     if (!jobq__jobs_has_done_statement(scheduler, inflight))
         jobq__jobs_lose_lease(scheduler, inflight);
-}
-
-/* Handles the store's reply to an interim settlement. */
-void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                             const jobq_settlement *settlement)
-{
-    if (settlement->op == JOBQ_OP_FREE_KEY)
-        complete_start_write(scheduler, inflight, JOBQ__WRITE_AHEAD_KEY, settlement->result);
-    else if (settlement->op == JOBQ_OP_STARTED)
-        complete_start_write(scheduler, inflight, JOBQ__WRITE_AHEAD_RATE, settlement->result);
-    else
-        complete_progress_write(scheduler, inflight, settlement->result);
 }
 
 /* ---- writing in a separate store call -------------------------------------------------------- */
@@ -340,7 +269,8 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
             continue;
         jobq__jobs_decide(scheduler, inflight); /* the retry policy sets `disposition` */
         if (inflight->disposition.op == JOBQ_OP_RETRY)
-            add_settlement(scheduler, exchange.settle_count++, inflight, JOBQ_OP_PROGRESS);
+            jobq__settlement_set_update(scheduler, exchange.settle_count++, inflight,
+                                        JOBQ_OP_PROGRESS);
     }
     if (exchange.settle_count == 0)
         return;
@@ -374,13 +304,13 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
         return 0;
 
     scheduler->progress->stored_ms = scheduler->now_ms;
-    add_settlement(scheduler, 0, inflight, JOBQ_OP_PROGRESS);
+    jobq__settlement_set_update(scheduler, 0, inflight, JOBQ_OP_PROGRESS);
     jobq__batch_reset(&scheduler->scratch);
     if (jobq__store_exchange(scheduler->store, &exchange) < 0)
         return 0;
     /* Every reply also shows whether there is a new pause, restart or cancel request. */
     jobq__control_record_version(scheduler, exchange.control_version);
-    jobq__progress_complete(scheduler, inflight, scheduler->settlements->items);
+    jobq__progress_handle_reply(scheduler, inflight, scheduler->settlements->items[0].result);
     return scheduler->settlements->items[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
 
@@ -388,7 +318,7 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 /* Tells the scheduler's loop when progress must next be written. 0 means never, so a real deadline
  * is at least JOBQ__DUE_NOW (1). */
-void jobq__progress_update_input(jobq__scheduler *scheduler)
+void jobq__progress_set_deadline(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
     const int64_t next_ms = scheduler->progress->stored_ms + PROGRESS_INTERVAL_MS;

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates a worker's reserved jobs in the store without ending them.
+ * Stores the progress of running jobs, so that operators can see it. A job's progress is one stored
+ * value with its latest report (such as "40 of 100") and its log so far.
  *
- * A worker collects its writes for jobs, called settlements, and sends them together in one store
- * call. Most settlements report an outcome, such as "done". This module adds the interim ones,
- * after which the job is still reserved:
- *
- * - While a job runs, its progress (such as "40 of 100") and its log are stored, at most once a
- *   second, so that operators can see them.
- * - Just before a job starts, the start is reported to its rate limit, if it has one. A job that is
- *   unique only until it starts releases its unique key.
+ * The worker collects progress in memory, and writes it at most once a second. The writes normally
+ * join the store call that reports the outcomes of other jobs.
  *
  * `inflight` is the worker's record of one reserved job.
  */
@@ -34,20 +29,17 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child);
 /* Saves the job's encoded progress report (n bytes at p) for the next write. */
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n);
-/* Tells the worker's main loop, through scheduler->input, when progress must next be written. */
-void jobq__progress_update_input(jobq__scheduler *scheduler);
+/* Sets the time at which the worker's main loop must wake up to write the collected progress. */
+void jobq__progress_set_deadline(jobq__scheduler *scheduler);
 
 /* ---- writing together with the outcomes ------------------------------------------------------ */
 
-/* Appends the pending interim settlements to scheduler->settlements, which has n entries so
- * far. Returns the new number of entries. */
-size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n);
-/* Whether the settlement leaves its job reserved. Its reply then goes to the next function. */
-bool jobq__settlement_is_interim(const jobq_settlement *settlement);
-/* Handles the store's reply to an interim settlement. If the store has rejected a write that
- * precedes the job's start, the job does not start. */
-void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                             const jobq_settlement *settlement);
+/* Appends the progress writes that are due to the next store call's list (scheduler->settlements),
+ * which has n entries so far. Returns the new number of entries. */
+size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n);
+/* Handles the store's result for one such write. After JOBQ_EBUSY (the job's row was locked), the
+ * write is repeated later. JOBQ_ELEASE means that this worker no longer has the job reserved. */
+void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight, int result);
 
 /* ---- writing in a separate store call -------------------------------------------------------- */
 

@@ -330,7 +330,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->outage.in_doubt = scheduler->reconcile->needed; /* a store reply was lost */
     jobq__control_update_input(scheduler); /* the pause, restart and cancel requests in the store */
     jobq__coordination_update_input(scheduler);
-    jobq__progress_update_input(scheduler);
+    jobq__progress_set_deadline(scheduler);
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);

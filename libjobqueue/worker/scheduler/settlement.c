@@ -16,6 +16,8 @@
  */
 #include "worker/scheduler/settlement.h"
 
+#include <string.h>
+
 #include "core/job/result.h"
 #include "core/job/settlement.h"
 #include "orchestration/steps/request_undo.h"
@@ -322,4 +324,26 @@ void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
         inflight->status = inflight->maybe_settled ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
         jobq__settlement_complete(scheduler, inflight);
     }
+}
+
+/* ---- updates, after which the job is still reserved ------------------------------------------ */
+
+void jobq__settlement_set_update(jobq__scheduler *scheduler, size_t n, jobq__inflight *inflight,
+                                 uint8_t op)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq_settlement *out = &scheduler->settlements->items[n];
+
+    *out = (jobq_settlement){.token = delivery->token, .op = op, .counters = delivery->counters};
+    out->id = jobq__slice(delivery->id, strlen(delivery->id));
+    out->queue = jobq__slice(delivery->queue, delivery->queue_n);
+    if (op == JOBQ_OP_PROGRESS)
+        out->stored_result = jobq__slice(inflight->progress.p, inflight->progress.n);
+    scheduler->settlements->jobs[n] = inflight;
+}
+
+bool jobq__settlement_is_update(const jobq_settlement *settlement)
+{
+    return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS ||
+           settlement->op == JOBQ_OP_STARTED;
 }

@@ -53,4 +53,13 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
  * that this exchange has just tried them, so that a new, longer delay begins. */
 void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
 
+/* ---- updates, after which the job is still reserved ------------------------------------------ */
+
+/* Sets entry n of scheduler->settlements to an update of the job. `op` stores its progress, frees
+ * its unique key, or reports its start to a rate limit (JOBQ_OP_PROGRESS, _FREE_KEY, _STARTED). */
+void jobq__settlement_set_update(jobq__scheduler *scheduler, size_t n, jobq__inflight *inflight,
+                                 uint8_t op);
+/* Whether the entry is such an update, rather than a job's outcome. */
+bool jobq__settlement_is_update(const jobq_settlement *settlement);
+
 #endif

@@ -14,7 +14,8 @@
  *
  * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs:
  * 1. When a child process has room for the job, assign.c calls jobq__write_ahead_request.
- * 2. jobq__write_ahead_attach adds START to the next exchange. progress.c adds KEY and RATE.
+ * 2. jobq__write_ahead_attach adds START to the next exchange, and jobq__write_ahead_add_writes
+ *    adds KEY and RATE.
  * 3. After the exchange, jobq__write_ahead_complete marks the job as listed. KEY and RATE are
  *    confirmed in its `writes_done`. The job can now start.
  */
@@ -22,6 +23,7 @@
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/settlement.h"
 
 /* ---- which writes a job needs ---------------------------------------------------------------- */
 
@@ -196,4 +198,34 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         inflight->is_in_running_list |= is_start_requested(inflight);
+}
+
+/* ---- the KEY and RATE writes ----------------------------------------------------------------- */
+
+/* Appends the writes that precede the starts of jobs to the n settlements so far, and returns the
+ * new count. Each job gets one write, so a job that needs two waits for another exchange. */
+size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n)
+{
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first;
+         inflight && n < scheduler->settlements->max; inflight = inflight->next)
+        if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_KEY)
+            jobq__settlement_set_update(scheduler, n++, inflight, JOBQ_OP_FREE_KEY);
+        else if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_RATE)
+            jobq__settlement_set_update(scheduler, n++, inflight, JOBQ_OP_STARTED);
+    return n;
+}
+
+void jobq__write_ahead_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                    const jobq_settlement *write)
+{
+    inflight->writes_wanted = 0;
+    if (write->result == 0) {
+        inflight->writes_done |=
+            write->op == JOBQ_OP_FREE_KEY ? JOBQ__WRITE_AHEAD_KEY : JOBQ__WRITE_AHEAD_RATE;
+    } else if (write->result == JOBQ_ELEASE) {
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+        jobq__jobs_lose_lease(scheduler, inflight);
+    } else {
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+    }
 }

@@ -36,10 +36,10 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     public array $unsentMessages = [];
 
     /** The first exception from a listener of WorkerRunningEvent. It concerns no message, so Pool handles it. */
-    public ?\Throwable $loopError = null;
+    public ?\Throwable $runningListenerError = null;
 
     /**
-     * Whether WorkerMessageReceivedEvent has occurred since Pool reset this for its current job. An exception before
+     * Whether WorkerMessageReceivedEvent has occurred since SteppedWorker::beginJob(). An exception before
      * that event comes from the rate limiter or the transport, and is not the message's fault.
      */
     public bool $received = false;
@@ -80,7 +80,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     private function handleListenerError(object $event, mixed $listener, \Throwable $e): void
     {
         if ($event instanceof WorkerRunningEvent) {
-            $this->loopError ??= $e;
+            $this->runningListenerError ??= $e;
 
             return;
         }

@@ -22,10 +22,10 @@ use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
- * Connects the extension's process pool (JobQueue\Worker) to Messenger's worker.
+ * Runs Messenger's worker in a pool of processes, which the extension's NativeWorker manages.
  *
  * The process that calls run() becomes the master. It forks and supervises the children, each of which has its own copy
- * of this object. Messenger decides whether a failed message is retried. The pool itself redelivers a message only if
+ * of this object. Messenger decides whether a failed message is retried. NativeWorker redelivers a message only if
  * its process ended, or if Messenger could not finish it, for example because the store was down when it sent the
  * retry.
  *
@@ -34,9 +34,9 @@ use Symfony\Component\Messenger\Exception\TransportException;
  *
  * There are two kinds of pool:
  *
- * - Normally, each job is one message from a jobqueue transport.
+ * - Normally, each job is one message from a jobqueue transport. handleMessageJob() runs it.
  * - A polling pool consumes one transport that is not jobqueue's, and $transports is empty. It has a private store
- *   with a single job, each run of which polls that transport (see PollStore).
+ *   with a single job, each run of which polls that transport (see PollStore). handlePollJob() runs it.
  *
  * @internal
  */
@@ -62,7 +62,7 @@ final class Pool
     /** @var array<int> for each of $otherStores, the first value read of a counter that each restart request raises */
     private array $restartVersions = [];
 
-    /** Whether this child has had no message since the pool last called beforeNextJob(). */
+    /** Whether this child has had no message since the last call of beforeNextJob(). */
     private bool $isIdle = false;
 
     /**
@@ -114,8 +114,9 @@ final class Pool
             WorkerTracing::flushWith($this->native);
         }
 
+        $handler = $this->isPolling() ? $this->handlePollJob(...) : $this->handleMessageJob(...);
         $status = $this->native
-            ->resolver(fn() => $this->handleJob(...))
+            ->resolver(fn() => $handler)
             ->on('child.started', $this->startChild(...))
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
@@ -163,7 +164,7 @@ final class Pool
         }
     }
 
-    /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
+    /** Runs before each job, and periodically while idle. Returns whether this child may start a job. */
     private function beforeNextJob(Event $event): bool
     {
         if (!$this->files->containerExists()) {
@@ -173,42 +174,50 @@ final class Pool
 
             return false;
         }
-        $wasIdle = $this->isIdle;
+
+        // Listeners expect WorkerRunningEvent from an idle worker. In a polling pool, each empty poll dispatches it.
+        $isIdleEventDue = $this->isIdle && !$this->isPolling();
         $this->isIdle = true;
-        $this->runIdleTurnIfNeeded($wasIdle, inOutage: isset($event->data['outage']));
-
-        return !$this->messenger->stopped;
-    }
-
-    /**
-     * Runs a turn without a message, which only dispatches WorkerRunningEvent. There are three reasons to do so:
-     *
-     * - The child is idle, and listeners expect the event, as under messenger:consume. In a polling pool, an empty poll
-     *   dispatches it already.
-     * - A listener of the event threw after the last message. If it throws again, for example because its cache is
-     *   down, the child backs off. Otherwise the first error is only logged.
-     * - Some child has called backOff() ($inOutage), and the turn tests whether the listeners work again.
-     */
-    private function runIdleTurnIfNeeded(bool $wasIdle, bool $inOutage): void
-    {
-        $earlierError = $this->messenger->takeLoopError();
-        $needsIdleTurn = ($wasIdle && !$this->isPolling()) || $earlierError || $inOutage;
+        // After any child has called backOff(), an idle turn tests whether the listeners work again.
+        $inOutage = isset($event->data['outage']);
         try {
-            if ($needsIdleTurn && !$this->messenger->stopped) {
-                $this->runTurn($this->messenger->idle(...));
-            }
-            $newError = $this->messenger->takeLoopError();
-            if ($newError) {
-                $this->backOff($newError);
-            } elseif ($earlierError) {
-                $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
-                    'error' => $earlierError->getMessage(),
-                    'exception' => $earlierError,
-                ]);
+            $listenerError = $this->messenger->takeRunningListenerError();
+            if ($listenerError) {
+                $this->retryRunningListeners($listenerError);
+            } elseif ($isIdleEventDue || $inOutage) {
+                $this->runIdleTurn();
             }
         } catch (\Throwable $e) {
             $this->backOff($e);
         }
+
+        return !$this->messenger->stopped;
+    }
+
+    /** Runs a turn without a message, which dispatches WorkerRunningEvent. Throws if a listener of that event does. */
+    private function runIdleTurn(): void
+    {
+        if ($this->messenger->stopped) {
+            return;
+        }
+        $this->runTurn($this->messenger->idle(...));
+        $listenerError = $this->messenger->takeRunningListenerError();
+        if ($listenerError) {
+            throw $listenerError;
+        }
+    }
+
+    /**
+     * Dispatches WorkerRunningEvent again after a listener has failed. A second failure, for example because a cache is
+     * down, is thrown. Otherwise the first was temporary, and is only logged.
+     */
+    private function retryRunningListeners(\Throwable $firstError): void
+    {
+        $this->runIdleTurn();
+        $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
+            'error' => $firstError->getMessage(),
+            'exception' => $firstError,
+        ]);
     }
 
     /**
@@ -226,28 +235,17 @@ final class Pool
         }
     }
 
-    /** The pool's handler for every job. Its return value is the job's result. */
-    private function handleJob(Job $job): mixed
+    private function beginJob(Job $job): void
     {
         JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
         $this->isIdle = false;
-        $this->messenger->events->received = false; // becomes true when Messenger begins to handle a message
-        if (!$this->isPolling()) {
-            return $this->handleMessage($job);
-        }
-
-        if ($this->restartRequestedInOtherStores()) {
-            $this->native->restart();
-        } else {
-            $this->poll($job);
-        }
-
-        return null;
+        $this->messenger->beginJob();
     }
 
     /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
-    private function handleMessage(Job $job): mixed
+    private function handleMessageJob(Job $job): mixed
     {
+        $this->beginJob($job);
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         $isDecoded = false;
@@ -257,10 +255,10 @@ final class Pool
             if (!$envelope) {
                 return null;
             }
-            // The transport records the message's outcome in this stamp.
+            // When Messenger acknowledges or rejects the message, the transport sets this stamp's `settled`.
             $stamp = Transport::stampOf($envelope);
             $isDecoded = true;
-            $stamp->inPool = true;
+            $stamp->workerStoresResult = true; // NativeWorker stores what this method returns.
             $this->runTurn(fn() => $this->messenger->handle($name, $envelope));
             // A BatchHandlerInterface keeps its message unacknowledged until it processes the whole batch.
             if (!$stamp->settled) {
@@ -269,7 +267,7 @@ final class Pool
 
             return $stamp->result;
         } catch (\Throwable $e) {
-            if ($isDecoded && !$this->messenger->events->received) {
+            if ($isDecoded && !$this->messenger->hasBegunMessage()) {
                 // The message was decoded, but Messenger did not begin to handle it. Only the rate limiter runs in
                 // between, so the message returns to its queue without a failure.
                 $this->backOff($e);
@@ -288,7 +286,7 @@ final class Pool
     }
 
     /**
-     * Runs when the pool interrupts a handler, for example at its timeout. It kills this process, so that no catch
+     * Runs when NativeWorker interrupts a handler, for example at its timeout. It kills this process, so that no catch
      * block, finally block or destructor commits partial work.
      */
     private function releaseBatchAndKill(bool $timedOut): void
@@ -297,41 +295,6 @@ final class Pool
             $this->batch->interrupt($timedOut);
         } finally {
             posix_kill(posix_getpid(), self::SIGKILL);
-        }
-    }
-
-    /**
-     * Runs the single job of a polling pool: polls the transport once, and releases the job to schedule the next poll.
-     * Without that release the job is done, which ends a pool with --stop-when-empty.
-     */
-    private function poll(Job $job): void
-    {
-        try {
-            $this->runTurn(function () use ($job): void {
-                $received = $this->messenger->poll();
-                if ($received || !$this->settings->stopWhenEmpty) {
-                    $job->release($received ? 0 : $this->settings->sleep);
-                }
-            });
-        } catch (\Throwable $e) {
-            $concernsMessage = $this->messenger->events->received || $e instanceof MessageDecodingFailedException;
-            if (!$concernsMessage) {
-                $this->backOff($e);
-                if ($this->settings->stopWhenEmpty) {
-                    $this->native->stop(1); // the exit status
-                } else {
-                    $job->release(0);
-                }
-
-                return;
-            }
-            $this->logger->error('The transport "{name}" failed: {error}', [
-                'name' => $this->settings->transports[0],
-                'error' => $e->getMessage(),
-                'exception' => $e,
-            ]);
-
-            throw $e;
         }
     }
 
@@ -364,24 +327,7 @@ final class Pool
             ->get() > $this->startedAt;
     }
 
-    /** Returns whether one of $otherStores has had a restart request since this method first read it. */
-    private function restartRequestedInOtherStores(): bool
-    {
-        foreach ($this->otherStores as $key => $store) {
-            $version = QueueInternals::restartVersion($store, StopWorkersListener::WORKER_NAME);
-            if ($version < 0) {
-                continue; // The store is unavailable.
-            }
-            $this->restartVersions[$key] ??= $version;
-            if ($version > $this->restartVersions[$key]) {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
-    /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
+    /** The master hides a crash from the process supervisor, so the application's log has to show it. */
     private function logCrash(Event $event): void
     {
         $this->logger->critical('The process handling message {id} ({name}) crashed.', self::logContext($event));
@@ -405,5 +351,71 @@ final class Pool
         $name = str_replace(Transport::PREFIX, '', $event->job->name ?? '');
 
         return ['id' => $event->job?->id, 'name' => $name] + $event->data;
+    }
+
+    // ---- Only in a polling pool -------------------------------------------------------------------------------------
+
+    private function handlePollJob(Job $job): mixed
+    {
+        $this->beginJob($job);
+        if ($this->restartRequestedInOtherStores()) {
+            $this->native->restart();
+        } else {
+            $this->poll($job);
+        }
+
+        return null; // A poll has no result.
+    }
+
+    /**
+     * Polls the transport once, and releases the job to schedule the next poll.
+     * Without that release the job is done, which ends a pool with --stop-when-empty.
+     */
+    private function poll(Job $job): void
+    {
+        try {
+            $this->runTurn(function () use ($job): void {
+                $received = $this->messenger->poll();
+                if ($received || !$this->settings->stopWhenEmpty) {
+                    $job->release($received ? 0 : $this->settings->sleep);
+                }
+            });
+        } catch (\Throwable $e) {
+            $concernsMessage = $this->messenger->hasBegunMessage() || $e instanceof MessageDecodingFailedException;
+            if (!$concernsMessage) {
+                $this->backOff($e);
+                if ($this->settings->stopWhenEmpty) {
+                    $this->native->stop(1); // the exit status
+                } else {
+                    $job->release(0);
+                }
+
+                return;
+            }
+            $this->logger->error('The transport "{name}" failed: {error}', [
+                'name' => $this->settings->transports[0],
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
+
+            throw $e;
+        }
+    }
+
+    /** Returns whether one of $otherStores has had a restart request since this method first read it. */
+    private function restartRequestedInOtherStores(): bool
+    {
+        foreach ($this->otherStores as $key => $store) {
+            $version = QueueInternals::restartVersion($store, StopWorkersListener::WORKER_NAME);
+            if ($version < 0) {
+                continue; // The store is unavailable.
+            }
+            $this->restartVersions[$key] ??= $version;
+            if ($version > $this->restartVersions[$key]) {
+                return true;
+            }
+        }
+
+        return false;
     }
 }

@@ -99,11 +99,23 @@ final class SteppedWorker
         $this->turn([]);
     }
 
-    /** Returns and forgets the exception of a WorkerRunningEvent listener. */
-    public function takeLoopError(): ?\Throwable
+    /** Resets hasBegunMessage(). */
+    public function beginJob(): void
     {
-        $error = $this->events->loopError;
-        $this->events->loopError = null;
+        $this->events->received = false;
+    }
+
+    /** Returns whether Messenger has begun to handle a message since beginJob(). */
+    public function hasBegunMessage(): bool
+    {
+        return $this->events->received;
+    }
+
+    /** Returns and forgets the exception of a WorkerRunningEvent listener. */
+    public function takeRunningListenerError(): ?\Throwable
+    {
+        $error = $this->events->runningListenerError;
+        $this->events->runningListenerError = null;
 
         return $error;
     }
