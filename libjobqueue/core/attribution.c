@@ -67,5 +67,7 @@ jobq_attribution jobq__attribution_decode(jobq_slice stored)
 
     attribution.set_by = jobq__decode_text(&in);
     attribution.note = jobq__decode_text(&in);
-    return in.failed ? (jobq_attribution){0} : attribution;
+    if (in.failed)
+        return (jobq_attribution){0};
+    return attribution;
 }

@@ -254,7 +254,9 @@ static bool enter_adapter_arguments(entry_iterator *entries)
     if (!entries->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
         !equals(name, key.as.text.p, key.as.text.n))
         return false;
-    begin_entries(entries, is_sensitive(entries, name) ? (jobq_slice){0} : rest);
+    if (is_sensitive(entries, name))
+        rest = (jobq_slice){0};
+    begin_entries(entries, rest);
     entries->sensitive = NULL; /* the option applies only to top-level keys */
     return true;
 }

@@ -72,7 +72,9 @@ static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice 
 {
     const char *text = jobq__buf_text(buf);
 
-    *out = buf->failed ? (jobq_slice){0} : jobq__arena_slice(editor->arena, text, buf->n);
+    *out = (jobq_slice){0};
+    if (!buf->failed)
+        *out = jobq__arena_slice(editor->arena, text, buf->n);
     jobq__buf_free(buf);
     return out->p ? 0 : jobq__error_nomem();
 }
@@ -301,7 +303,7 @@ static int check_json(const char *name, const char *json, size_t n)
 static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text, bool is_json)
 {
     jobq_writer *writer = jobq_writer_new(SIZE_MAX);
-    jobq_slice value;
+    jobq_slice value = {0};
     int rc;
 
     if (!writer)

@@ -33,7 +33,8 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
 {
     /* The retry of a dead job resets its counters and its relative deadlines. */
     const bool is_dead = job->state == JOBQ_DEAD;
-    const jobq_counters counters = is_dead ? (jobq_counters){0} : job->counters;
+    const jobq_counters reset = {0};
+    const jobq_counters counters = is_dead ? reset : job->counters;
     jobq__policy policy = {0};
     int rc, reason = JOBQ__REASON_NONE;
 

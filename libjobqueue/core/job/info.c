@@ -274,7 +274,7 @@ int jobq_info_check(const jobq_info *info)
 static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
 {
     const jobq_slice copy =
-        bytes->failed ? (jobq_slice){0} : jobq__arena_slice(&info->arena, bytes->p, bytes->n);
+        bytes->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(&info->arena, bytes->p, bytes->n);
 
     jobq__buf_free(bytes);
     return copy.p ? copy : (jobq_slice){0};

@@ -144,7 +144,7 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
 static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
 {
     jobq__flow_summary summary;
-    jobq__txn parent_txn;
+    jobq__txn parent_txn = {0};
     jobq__txn *reader = progress->parent_queue.p ? &parent_txn : txn;
     bool result = false;
 

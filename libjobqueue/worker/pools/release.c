@@ -110,9 +110,11 @@ static bool command_line_refers_to(const char *directory)
     char **words = jobq__launch_command(&word);
     bool found = false;
 
+    if (!words)
+        return false;
     /* `word` is first the program, and then each argument, which may have the form
      * --option=PATH. */
-    for (size_t i = 1; words && word && !found; word = words[i++]) {
+    for (size_t i = 1; word && !found; word = words[i++]) {
         const char *value = strchr(word, '=');
 
         found = jobq__path_is_within(word, directory) ||

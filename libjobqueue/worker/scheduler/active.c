@@ -90,7 +90,7 @@ void jobq__active_free(jobq__scheduler *scheduler)
 /* Returns the first position from `start` on that has the value, or `count`. */
 static size_t find_flag(const bool *flags, bool value, size_t start, size_t count)
 {
-    const bool *found = memchr(flags + start, value, count - start);
+    const bool *found = memchr(flags + start, value ? 1 : 0, count - start);
 
     return found ? (size_t)(found - flags) : count;
 }
