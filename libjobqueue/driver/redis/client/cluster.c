@@ -624,7 +624,7 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
         if (attempt == 0) /* the time for connecting is not part of read_timeout */
             deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
         rc = rc ? rc : send_and_receive(store, pending, pending_count, deadline);
-        if (rc < 0)
+        if (rc != 0)
             return rc;
         pending_count = collect_replies(store, pending, pending_count, replies);
         if (pending_count > 0 && jobq__clock_mono_ms() >= deadline)
