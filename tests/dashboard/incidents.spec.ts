@@ -26,7 +26,7 @@ test("the job that uses the most memory is found and paused", async ({ ui, site 
     await expect(first).toContainText(/resize.*1\d\d(\.\d)? MiB/);
     await ui.button("Pause", first).click();
     await ui.confirm("Pause");
-    await expect(ui.warnings()).toContainText("job resize");
+    await expect(ui.warnings()).toContainText("name resize");
 });
 
 test("a job type is paused during an outage, then resumed and retried", async ({ ui, site }) => {

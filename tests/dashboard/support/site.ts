@@ -71,7 +71,8 @@ export class Site {
 
     /** Waits until the list has exactly one entry, which has these fields. */
     expectOnly(list: "limits" | "schedules" | "workers", fields: Fields) {
-        return this.expectOutput([list], { [list]: [fields] });
+        const command = { limits: "limit", schedules: "schedule", workers: "workers" }[list];
+        return this.expectOutput([command], { [list]: [fields] });
     }
 
     expectQueue(name: string, fields: Fields) {
