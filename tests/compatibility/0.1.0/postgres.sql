@@ -102,6 +102,7 @@ BEGIN
     admitted_count := 0;
 
     FOR batch IN
+
         WITH chosen AS MATERIALIZED (
             SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
             FROM unnest(group_names, counts, marks, admissions) a(group_name, wanted, mark, flags),
@@ -122,6 +123,7 @@ BEGIN
                     LIMIT a.wanted) f
             ) head
         ), deleted AS (
+
             DELETE FROM "jobqueue".jobqueue_blocked e
             WHERE e.ctid = ANY (ARRAY(SELECT unnest(c.row_ids) FROM chosen c))
         ), shortfalls AS (
@@ -129,9 +131,11 @@ BEGIN
             SELECT queue_name, 2, c.group_name, c.missing, c.mark, c.flags
             FROM chosen c WHERE c.missing > 0
         )
+
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
         FROM (
+
             SELECT x.*, x.missing > 0 AND EXISTS (
                 SELECT FROM "jobqueue".jobqueue_scan_blocked(queue_name, x.group_name, NULL)
                 OFFSET x.wanted - x.missing) AS has_skipped_jobs
@@ -214,6 +218,7 @@ CREATE FUNCTION jobqueue.jobqueue_attachments(queue_name text, job_id text, work
     AS $$
 DECLARE
     has_writes boolean := cardinality(keys) > 0;
+
     is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
     job record;
 BEGIN
@@ -224,6 +229,7 @@ BEGIN
     ELSIF NOT "jobqueue".jobqueue_lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
     END IF;
+
     IF no_wait THEN
         SET LOCAL lock_timeout = '10ms';
     END IF;
@@ -270,6 +276,7 @@ BEGIN
         SELECT a.value INTO item_value FROM "jobqueue".jobqueue_attachment a
         WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
     END IF;
+
     IF is_change THEN
         UPDATE "jobqueue".jobqueue_job j SET
             has_attachments = j.has_attachments OR has_writes,
@@ -279,6 +286,7 @@ BEGIN
 
                 WHEN j.awaited <> ALL (keys) THEN j.awaited END
         WHERE j.seq = job_seq;
+
         IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
             PERFORM "jobqueue".jobqueue_end_delay(job_seq, job.available_at, now_ms);
         END IF;
@@ -365,13 +373,16 @@ DECLARE
         ELSE (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id AND j.state = 0
             AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE)
         END FROM unnest(ids) u(id));
+
     jobs record;
     part record;
 
     positions int[];
+
     successors bigint[];
 BEGIN
     IF only_reserved THEN
+
         seqs := ARRAY(
             SELECT (SELECT r.seq FROM "jobqueue".jobqueue_reserved r WHERE r.seq = u.seq) FROM unnest(seqs) u(seq));
         SELECT '{}'::bigint[] AS removed, array_remove(seqs, NULL) AS reserved INTO jobs;
@@ -432,11 +443,13 @@ DECLARE
     results int[] := array_fill(-12, ARRAY[cardinality(ids)]);
     size_change bigint := 0;
     latest_at bigint;
-    job record;
+    candidate record;
 BEGIN
-    FOR job IN
+
+    FOR candidate IN
         SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END AS state,
             CASE
+
                 WHEN dead OR j.unique_key IS NULL OR j.predecessor = 0 THEN 0
                 WHEN j.predecessor IS NOT NULL THEN -23
                 WHEN (SELECT s.predecessor = j.seq AND s.state = 0
@@ -449,24 +462,26 @@ BEGIN
         WHERE j.queue = source AND j.state = CASE WHEN dead THEN 4 ELSE 0 END
             AND NOT (j.has_attachments AND coalesce(j.fence, 0) > fences[u.i])
     LOOP
-        results[job.i] := job.result;
-        CONTINUE WHEN job.result <> 0 OR dry_run;
+        results[candidate.i] := candidate.result;
+        CONTINUE WHEN candidate.result <> 0 OR dry_run;
 
-        latest_at := CASE WHEN job.state = 5 OR job.admission & 1 <> 0
-            THEN times[job.i] END;
+        latest_at := CASE
+            WHEN candidate.state = 5 OR candidate.admission & 1 <> 0
+            THEN times[candidate.i] END;
 
-        IF job.unique_key IS NULL THEN
-            results[job.i] := "jobqueue".jobqueue_set_queue(job.seq, job.state, source, target, latest_at, now_ms);
+        IF candidate.unique_key IS NULL THEN
+            results[candidate.i] :=
+                "jobqueue".jobqueue_set_queue(candidate.seq, candidate.state, source, target, latest_at, now_ms);
         ELSE
             BEGIN
-                results[job.i] :=
-                    "jobqueue".jobqueue_set_queue(job.seq, job.state, source, target, latest_at, now_ms);
+                results[candidate.i] :=
+                    "jobqueue".jobqueue_set_queue(candidate.seq, candidate.state, source, target, latest_at, now_ms);
             EXCEPTION WHEN unique_violation THEN
-                results[job.i] := -11; -- a concurrent push took the key
+                results[candidate.i] := -11; -- a concurrent push took the key
             END;
         END IF;
 
-        IF results[job.i] = 0 AND job.reason <> 11 THEN
+        IF results[candidate.i] = 0 AND candidate.reason <> 11 THEN
             size_change := size_change + 1;
         END IF;
     END LOOP;
@@ -557,6 +572,7 @@ DECLARE
     seqs bigint[];
     cleared bigint[] := '{}';
 BEGIN
+
     FOR source IN SELECT * FROM (VALUES
         ('"jobqueue".jobqueue_ready', 'rank, available_at'), ('"jobqueue".jobqueue_rescued', 'rank, available_at'),
         ('"jobqueue".jobqueue_delayed', 'due'), ('"jobqueue".jobqueue_blocked', 'group_name, place, available_at')
@@ -576,6 +592,7 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared), keeps_attached;
         cleared := cleared || seqs;
     END LOOP;
+
     PERFORM "jobqueue".jobqueue_discard_jobs(queue_name, cleared, 3);
     RETURN cardinality(cleared);
 END $_$;
@@ -843,7 +860,6 @@ BEGIN
 
     PERFORM "jobqueue".jobqueue_notify('d' || j.queue)
     FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
-
     PERFORM "jobqueue".jobqueue_notify_queue(j.queue, now_ms, now_ms, always => true)
     FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
     IF "jobqueue".jobqueue_settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, 0, keep_ms,
@@ -883,8 +899,10 @@ BEGIN
     DELETE FROM "jobqueue".jobqueue_delayed d WHERE NOT d.is_successor AND d.due = due_at AND d.seq = job_seq
     RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
     IF FOUND THEN
+
         due_at := least(due_at, now_ms);
         UPDATE "jobqueue".jobqueue_job j SET available_at = due_at WHERE j.seq = job_seq;
+
         PERFORM "jobqueue".jobqueue_add_entry(
             job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
 
@@ -924,7 +942,6 @@ DECLARE
     scan_started timestamptz;
 
     scans bigint[] := '{}';
-
     statuses bigint[] := '{}';
     status record;
 
@@ -995,6 +1012,7 @@ BEGIN
         LOOP
             scan_started := clock_timestamp();
             fetched := "jobqueue".jobqueue_reserve(queues[i], worker_key, new_nonce,
+
                 CASE WHEN NOT from_start THEN "jobqueue".jobqueue_queue_marks(marks_at, i) END,
                 "jobqueue".jobqueue_queue_marks(marks_seq, i),
                 max_jobs - cardinality(reserved_seqs), max_rescued, bytes_left);
@@ -1025,10 +1043,12 @@ BEGIN
     IF deregister THEN
         DELETE FROM "jobqueue".jobqueue_listener l WHERE l.key = listener_key;
     ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
+
         UPDATE "jobqueue".jobqueue_listener l SET busy = NOT l.busy
         WHERE l.key = listener_key AND l.busy <> (reserved_seqs <> '{}');
     END IF;
     IF wakeups <> '{}' THEN
+
         PERFORM "jobqueue".jobqueue_acknowledge_wakeups(wakeups, listener_key);
 
         PERFORM "jobqueue".jobqueue_notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
@@ -1120,7 +1140,7 @@ CREATE FUNCTION jobqueue.jobqueue_find_key_gaps(INOUT state jobqueue.jobqueue_co
 DECLARE
     max_gaps CONSTANT int := 8;
     started timestamptz;
-    first_key bytea;
+    gap_end bytea;
     gap int;
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
@@ -1131,13 +1151,13 @@ BEGIN
         CONTINUE WHEN NOT "jobqueue".jobqueue_were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".jobqueue_kv ' || state.queue, 0));
-        first_key := coalesce("jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+        gap_end := coalesce("jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
 
         gap := coalesce(array_position(state.gap_starts, range_starts[i]),
             least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
         state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
             || state.gap_starts[gap + 1:];
-        state.gap_ends := state.gap_ends[:gap - 1] || first_key || state.gap_ends[gap + 1:];
+        state.gap_ends := state.gap_ends[:gap - 1] || gap_end || state.gap_ends[gap + 1:];
     END LOOP;
 END $$;
 
@@ -1186,12 +1206,15 @@ BEGIN
             SELECT e.queue FROM "jobqueue".jobqueue_journal e WHERE e.queue > previous.queue
             ORDER BY e.queue LIMIT 1) n
     )
+
     SELECT q.queue, 0::bigint, 0::bigint FROM (TABLE in_ready UNION ALL TABLE in_rescued) q
     WHERE q.queue <> ''
     UNION ALL
+
     SELECT q.queue, 0, c.claimed_until - now_ms FROM in_journal q, "jobqueue".jobqueue_get_coordinator(q.queue) c
     WHERE q.queue <> ''
     UNION ALL
+
     SELECT c.queue, r.due_at - now_ms, c.claimed_until - now_ms
     FROM "jobqueue".jobqueue_coordinator c, LATERAL (
         SELECT least(nullif(c.wake_at, 0), c.recount_at,
@@ -1408,13 +1431,16 @@ CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times
     AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
+
         CASE WHEN w.id IS NOT NULL THEN 2 ELSE CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
+
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE "jobqueue".jobqueue_increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE "jobqueue".jobqueue_increment(j.fence) END,
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
+
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END,
         CASE WHEN NOT (keys_only OR omits_large AND length(j.body) > 4096) THEN j.body END,
@@ -1422,10 +1448,13 @@ BEGIN
         CASE WHEN NOT (omits_large AND j.state = 3 AND length(d.result) > 4096)
             THEN d.result END,
         j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
+
         CASE WHEN j.state <> 0 OR j.unique_key IS NULL THEN 0
             WHEN j.predecessor IS NULL THEN 1
             WHEN "jobqueue".jobqueue_is_successor(j.predecessor) THEN 2 END,
+
         k.rank < 0, j.has_attachments, j.awaited, j.seq,
+
         CASE WHEN omits_large AND length(j.body) > 4096 THEN length(j.body) END,
         k.rank, k.time, k.seq
     FROM unnest(seqs, ranks, times) k(seq, rank, time)
@@ -1493,6 +1522,7 @@ DECLARE
     now_ms bigint;
     workers_to_wake bigint := 0;
 BEGIN
+
     IF NOT needs_lock AND keys <> '{}' THEN
         needs_lock := "jobqueue".jobqueue_has_key_in_gap(queue_name, keys);
     END IF;
@@ -1524,6 +1554,7 @@ BEGIN
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
         state.gap_ends := "jobqueue".jobqueue_shrink_key_gaps(state, keys, new_values);
     END IF;
+
     IF 0 = ANY (entry_kinds) OR admit_groups <> '{}' THEN
         PERFORM "jobqueue".jobqueue_shrink_blocked_gaps(state);
     END IF;
@@ -1560,6 +1591,7 @@ BEGIN
         THEN
             SET LOCAL synchronous_commit = off;
         END IF;
+
         state := "jobqueue".jobqueue_raise_floor(state);
         state.claim := 0;
         state.claimed_until := 0;
@@ -1573,6 +1605,7 @@ BEGIN
     now_ms := "jobqueue".jobqueue_now_ms();
     SELECT * INTO status FROM "jobqueue".jobqueue_queue_status(queue_name, now_ms);
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
+
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN
         workers_to_wake := workers_to_wake + 1;
@@ -1595,6 +1628,7 @@ CREATE FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, cla
     AS $$
 DECLARE
     state "jobqueue".jobqueue_coordinator;
+
     is_busy boolean;
     first_key bytea;
 BEGIN
@@ -1887,6 +1921,7 @@ BEGIN
     LOOP
         EXIT WHEN handled >= max_jobs;
         handled := handled + "jobqueue".jobqueue_rescue(worker.key, max_jobs - handled, max_stalls,
+
             entry_head || substr(int4send(length(worker.id)), 4) || worker.id
                 || coalesce(entry_tail, ''),
             now_ms);
@@ -1911,6 +1946,7 @@ BEGIN
     IF "jobqueue".jobqueue_journal_changes(seqs, 2, dead_reason) THEN
         PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
     END IF;
+
     WITH updated AS (
         UPDATE "jobqueue".jobqueue_job j SET
             state = 4, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
@@ -1957,11 +1993,13 @@ BEGIN
     PERFORM "jobqueue".jobqueue_find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
 
     WITH jobs AS MATERIALIZED (
-        SELECT m.*, j.rank, m.flags & 1 <> 0 AS was_ready
-        FROM unnest(seqs, old_lanes, old_times, old_flags) m(seq, lane, available_at, flags),
+        SELECT expected.*, j.rank, expected.flags & 1 <> 0 AS was_ready
+        FROM unnest(seqs, old_lanes, old_times, old_flags)
+            expected(seq, lane, available_at, flags),
         LATERAL (
             SELECT x.rank FROM "jobqueue".jobqueue_job x
-            WHERE x.seq = m.seq AND x.group_name = m.lane AND x.available_at = m.available_at
+            WHERE x.seq = expected.seq AND x.group_name = expected.lane
+                AND x.available_at = expected.available_at
             FOR NO KEY UPDATE SKIP LOCKED) j
     ), from_ready AS (
         DELETE FROM "jobqueue".jobqueue_ready e WHERE e.ctid = ANY (ARRAY(
@@ -2065,6 +2103,7 @@ CREATE FUNCTION jobqueue.jobqueue_notify_queue(queue_name text, due_at bigint, n
     AS $$
 DECLARE
     max_wakeups CONSTANT int := 12;
+
     listeners bigint[] := ARRAY(
         SELECT l.key FROM "jobqueue".jobqueue_listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
@@ -2091,6 +2130,7 @@ BEGIN
             PERFORM "jobqueue".jobqueue_notify('d' || queue_name);
         END IF;
     ELSIF job_count < least(cardinality(listeners), max_wakeups) THEN
+
         FOR i IN 1 .. job_count LOOP
             PERFORM "jobqueue".jobqueue_notify('w' || concat_ws(
                 ' ', listeners[i], txid_current(), cardinality(listeners), queue_name));
@@ -2122,6 +2162,7 @@ BEGIN
         header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
+
         deadline_base = "jobqueue".jobqueue_now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
@@ -2152,13 +2193,15 @@ DECLARE
     arrival_times bigint[];
     ignores_gaps boolean;
 BEGIN
+
     IF lanes[1] IS NULL THEN
-        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq, NULL::bytea
+        RETURN QUERY SELECT 0::bigint, peeked.*, false, entry.rank::int,
+            entry.available_at, entry.seq, NULL::bytea
         FROM generate_series(0, below_priority::int - 1) p(priority), LATERAL (
             SELECT * FROM "jobqueue".jobqueue_ready x
             WHERE x.queue = queue_name AND x.rank = 2 * (9 - p.priority)
-            ORDER BY x.available_at, x.seq OFFSET 0) e, "jobqueue".jobqueue_peeked_job(e.seq) j
-        WHERE j.lane IS NOT NULL LIMIT limits[1];
+            ORDER BY x.available_at, x.seq OFFSET 0) entry, "jobqueue".jobqueue_peeked_job(entry.seq) peeked
+        WHERE peeked.lane IS NOT NULL LIMIT limits[1];
         RETURN;
     END IF;
 
@@ -2168,15 +2211,16 @@ BEGIN
         FROM "jobqueue".jobqueue_get_coordinator(queue_name) c,
             "jobqueue".jobqueue_earliest_arrivals(queue_name, c.floor_txid, c.pending_txids) a;
     END IF;
-    RETURN QUERY SELECT r.ordinal - 1, head.*
-    FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
-        SELECT j.*, e.place < 0 AS goes_first, (e.place + 20) % 20 AS rank,
-            e.available_at, e.seq,
-            CASE WHEN with_bodies THEN (SELECT x.body FROM "jobqueue".jobqueue_job x WHERE x.seq = e.seq) END
-        FROM "jobqueue".jobqueue_scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
-                ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
-            "jobqueue".jobqueue_peeked_job(e.seq) j
-        LIMIT r.max_jobs) head;
+
+    RETURN QUERY SELECT request.ordinal - 1, head.*
+    FROM unnest(lanes, limits) WITH ORDINALITY request(lane, max_jobs, ordinal), LATERAL (
+        SELECT peeked.*, entry.place < 0 AS goes_first, (entry.place + 20) % 20 AS rank,
+            entry.available_at, entry.seq,
+            CASE WHEN with_bodies THEN (SELECT x.body FROM "jobqueue".jobqueue_job x WHERE x.seq = entry.seq) END
+        FROM "jobqueue".jobqueue_scan_blocked(queue_name, request.lane, NULL, CASE WHEN ignores_gaps THEN 0
+                ELSE arrival_times[array_position(arrival_lanes, request.lane)] END) entry,
+            "jobqueue".jobqueue_peeked_job(entry.seq) peeked
+        LIMIT request.max_jobs) head;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) RETURNS TABLE(id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint)
@@ -2332,17 +2376,21 @@ BEGIN
         FROM deleted d WHERE d.journaled AND d.state = 4
         RETURNING queue
     )
+
     SELECT array_agg(d.seq),
         array_agg(d.queue) FILTER (WHERE d.state = 4 AND d.reason <> 11),
         ARRAY(SELECT DISTINCT r.queue FROM reported r),
         array_agg(d.queue) FILTER (WHERE d.has_attachments),
         array_agg(d.seq) FILTER (WHERE d.has_attachments)
     INTO seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs FROM deleted d;
+
     FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
         PERFORM "jobqueue".jobqueue_delete_attachments(attached_queues[i], attached_seqs[i]);
     END LOOP;
+
     PERFORM "jobqueue".jobqueue_notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
     DELETE FROM "jobqueue".jobqueue_job_detail d WHERE d.seq = ANY (seqs);
+
     PERFORM "jobqueue".jobqueue_free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;
 
@@ -2408,7 +2456,8 @@ BEGIN
         bodies => array_agg(strings[first_string + 5]),
         max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
     FROM (
-        SELECT i * 4 + 1 AS first_number, i * 6 + 1 AS first_string
+        SELECT i * 4 + 1 AS first_number,
+            i * 6 + 1 AS first_string
         FROM generate_series(0, cardinality(numbers) / 4 - 1) i) hook
     WHERE numbers[first_number + 0] = ANY (positions)
     HAVING count(*) > 0;
@@ -2426,7 +2475,9 @@ CREATE FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names te
 DECLARE
     now_ms bigint := "jobqueue".jobqueue_now_ms();
     has_delays boolean := delays <> '{}' OR times <> '{}';
+
     earliest bigint := now_ms;
+
     common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
     common_name text := CASE WHEN cardinality(names) = 1 THEN names[1] END;
     common_version int := CASE WHEN cardinality(versions) = 1 THEN versions[1] END;
@@ -2436,8 +2487,10 @@ DECLARE
     common_group bytea := CASE WHEN cardinality(group_names) = 1 THEN group_names[1] END;
     common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
     has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
+
     seqs_to_block bigint[];
     item_flags smallint;
+
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM "jobqueue".jobqueue_capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
@@ -2478,6 +2531,7 @@ BEGIN
                 INSERT INTO "jobqueue".jobqueue_delayed (queue, rank, due, seq, size, has_group)
                 SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
+
             SELECT coalesce(min(n.available_at), now_ms),
                 array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
             INTO earliest, seqs_to_block FROM inserted n WHERE has_delays OR has_groups;
@@ -2495,6 +2549,7 @@ BEGIN
             SELECT "jobqueue".jobqueue_remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
+
             IF check_keys_first AND max_waits[i] IS NULL THEN
                 RETURN QUERY SELECT i, 1, j.id FROM "jobqueue".jobqueue_job j
                 WHERE j.queue = coalesce(common_queue, queues[i])
@@ -2502,6 +2557,7 @@ BEGIN
                     AND j.state = 0 AND j.predecessor IS NULL;
                 CONTINUE WHEN FOUND;
             END IF;
+
             limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
             item_flags := coalesce(common_flags, flags[i]);
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
@@ -2515,6 +2571,7 @@ BEGIN
                 CASE WHEN item_flags & 2 = 0
                     THEN remaining[limited_index] END,
                 max_waits[i], now_ms) p;
+
             IF limited_index IS NOT NULL
                 AND (result = 0 OR (result = 2 AND owner_id = ids[i]))
             THEN
@@ -2524,6 +2581,7 @@ BEGIN
                 RETURN NEXT;
             END IF;
         END LOOP;
+
         INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta)
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
@@ -2544,6 +2602,7 @@ CREATE FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
+
     pushed record := "jobqueue".jobqueue_push_single(message_id, queue, name, version,
         2 * (9 - priority) + 1, due, NULL, header, body, NULL, job_group,
         is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);
@@ -2599,6 +2658,7 @@ BEGIN
         IF result IS NULL AND remaining <= 0 THEN
             result := -15;
         END IF;
+
         IF result <> 3 THEN
             RETURN;
         END IF;
@@ -2990,6 +3050,7 @@ DECLARE
     owner_has_attachments boolean := false;
     was_waiting boolean := false;
 BEGIN
+
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM "jobqueue".jobqueue_job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = 0 AND j.predecessor IS NULL;
     IF NOT FOUND THEN
@@ -3000,11 +3061,12 @@ BEGIN
     WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = 0
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
+
         SELECT j.seq, j.available_at, j.has_attachments
         INTO target, owner_due_at, owner_has_attachments FROM "jobqueue".jobqueue_job j
         WHERE j.seq = key_owner.seq AND j.state = 0 AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
-            AND j.queue IS NOT DISTINCT FROM job_queue -- unlike `=`, this selects no index
+            AND j.queue IS NOT DISTINCT FROM job_queue -- `=` could make the planner scan by queue
         FOR NO KEY UPDATE;
 
         PERFORM pg_sleep(0.005)
@@ -3074,6 +3136,7 @@ BEGIN
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
         RETURNING r.seq, r.nonce
     LOOP
+
         SELECT (max_stalls > 0 AND "jobqueue".jobqueue_increment(j.stalls) >= max_stalls) OR EXISTS (
             SELECT FROM unnest(worker.running_seq, worker.running_nonce) running(seq, nonce)
             WHERE running.seq = reservation.seq AND running.nonce = reservation.nonce)
@@ -3097,6 +3160,7 @@ BEGIN
         PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms, job_count => NULL);
         total := total + 1;
     END LOOP;
+
     UPDATE "jobqueue".jobqueue_worker w SET rescued = true WHERE w.key = worker_key AND NOT w.rescued AND total > 0;
     RETURN total;
 END $$;
@@ -3295,6 +3359,7 @@ BEGIN
     now_ms := "jobqueue".jobqueue_now_ms();
     IF action <> 0 THEN
         PERFORM "jobqueue".jobqueue_notify_control(action = 3);
+
         DELETE FROM "jobqueue".jobqueue_pause p WHERE p.until BETWEEN 1 AND now_ms;
     END IF;
     IF action = 1 THEN
@@ -3313,8 +3378,9 @@ CREATE FUNCTION jobqueue.jobqueue_set_queue(job_seq bigint, job_state integer, s
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    job record;
+    moved record;
 BEGIN
+
     IF job_state <> 4 AND "jobqueue".jobqueue_remove_entries(job_seq) = '{}' THEN
         RETURN -12;
     END IF;
@@ -3329,13 +3395,14 @@ BEGIN
         rescued = false
     WHERE j.seq = job_seq
     RETURNING j.rank, j.available_at, length(j.body) AS size, j.group_name, j.has_attachments
-    INTO job;
-    IF job.has_attachments THEN
+    INTO moved;
+
+    IF moved.has_attachments THEN
         UPDATE "jobqueue".jobqueue_attachment a SET queue = target WHERE a.queue = source AND a.seq = job_seq;
     END IF;
     IF job_state <> 4 THEN
-        PERFORM "jobqueue".jobqueue_add_entry(job_seq, target, job.rank, job.available_at, job.size, now_ms,
-            needs_admission => job.group_name IS NOT NULL);
+        PERFORM "jobqueue".jobqueue_add_entry(job_seq, target, moved.rank, moved.available_at, moved.size, now_ms,
+            needs_admission => moved.group_name IS NOT NULL);
     END IF;
     RETURN 0;
 END $$;
@@ -3354,6 +3421,7 @@ DECLARE
     job_nonce bigint;
     op bigint;
     accepted bigint[];
+
     accepted_positions int[];
     requeued bigint[];
 BEGIN
@@ -3369,6 +3437,7 @@ BEGIN
         job_nonce := numbers[base + 1];
         op := numbers[base + 2];
         IF op IN (5, 4, 6) THEN
+
             accepted := CASE WHEN "jobqueue".jobqueue_update_reserved_job(
                 worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
         ELSE
@@ -3391,6 +3460,7 @@ BEGIN
                 new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
         END IF;
+
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
 
@@ -3404,6 +3474,7 @@ BEGIN
                 requeued := requeued || accepted;
             END IF;
         END IF;
+
         series_seqs := NULL;
         series_delays := NULL;
         series_errors := NULL;
@@ -3451,7 +3522,9 @@ BEGIN
 
     CASE op
     WHEN 0 THEN
+
         PERFORM "jobqueue".jobqueue_journal_changes(seqs, 1, results => results);
+
         PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs));
         IF keep_ms <= 0 THEN
             PERFORM "jobqueue".jobqueue_delete_jobs(seqs, now_ms);
@@ -3477,6 +3550,7 @@ BEGIN
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
                 state = 4, died_at = now_ms, cancel = NULL, rescued = false, admission = 0,
+
                 reason = CASE WHEN j.cancel > 0 THEN 11 ELSE dead_reason END,
                 keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
@@ -3489,6 +3563,7 @@ BEGIN
             array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors,
             count(*) FILTER (WHERE u.reason = 11) AS cancelled
         INTO changed FROM updated u;
+
         IF changed.cancelled > 0 THEN
             PERFORM "jobqueue".jobqueue_free_capacity(queue_name, changed.cancelled);
         END IF;
@@ -3507,6 +3582,7 @@ BEGIN
         END IF;
 
         PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0, kept_flags => 2);
+
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
 
@@ -3517,6 +3593,7 @@ BEGIN
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
                 snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for, rescued = false,
+
                 admission = j.admission & 2, rank = j.rank | 1,
                 fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
@@ -3539,6 +3616,7 @@ BEGIN
         IF changed.to_block IS NOT NULL THEN
             PERFORM "jobqueue".jobqueue_block_jobs(changed.to_block);
         END IF;
+
         IF changed.due_count > 0 THEN
             PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms, changed.due_count);
         END IF;
@@ -3547,6 +3625,7 @@ BEGIN
         END IF;
 
     WHEN 2 THEN
+
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
                 fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
@@ -3592,6 +3671,7 @@ BEGIN
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
         END IF;
     END IF;
+
     IF op IN (0, 3) THEN
         PERFORM "jobqueue".jobqueue_notify_jobs_ended(changed.ids, now_ms);
         IF changed.successors IS NOT NULL THEN
@@ -3652,11 +3732,13 @@ BEGIN
     END IF;
 
     SET LOCAL synchronous_commit = off;
+
     IF state.recount_at <= "jobqueue".jobqueue_now_ms() THEN
         PERFORM "jobqueue".jobqueue_recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;
+
     state := "jobqueue".jobqueue_find_key_gaps(state, range_starts, range_ends);
     state.claim := new_claim;
     state.claimed_until := "jobqueue".jobqueue_now_ms() + claim_ms;
@@ -3788,6 +3870,7 @@ BEGIN
         UPDATE "jobqueue".jobqueue_job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
 
     WHEN 4 THEN
+
         UPDATE "jobqueue".jobqueue_job j SET predecessor = 0
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
         IF successor_seq IS NOT NULL THEN
@@ -3795,6 +3878,7 @@ BEGIN
         END IF;
 
     WHEN 6 THEN
+
         IF "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0,
             kept_flags => ~0, added_flags => 8)
         THEN
@@ -4135,74 +4219,75 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	29539	1647000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	39227	2540000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
 3	1433117400000	1	0	10	1	1	0	default	\\x02	\\x
-3	1433117400000	1	2	1	0	0	0	default	\\x03	\\x
+3	1433117400000	1	1	1	1	0	0	default	\\x03	\\x
 3	1433117400000	1	0	0	0	1	0	default	\\x08	\\x
-3	1433117400000	1	1	1	1	1	0	default	\\x09	\\x
-3	1433117400000	1	1	9	0	0	0	default	\\x0a	\\x
-3	1433117400000	1	454	70000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	0	2	1	0	0	default	\\x09	\\x
+3	1433117400000	1	1	7	3	0	0	default	\\x0a	\\x
+3	1433117400000	1	629	97000	2	2	0	limited	\\x00	\\x
 3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	0	0	1	1	0	limited	\\x09	\\x
-0	1433117400365	10	8	1366	0	0	0	default	\\xd4a330239a43dd	\\x01000100000098b8d0e3da299fb9d0e3da297a8a0301008a038091020804646f6e65046e6f746500000fde0001d90130d907747261636b6564196578616d706c653a343032313a3430623364363837613563390100010000009db8d0e3da29a5b9d0e3da298201db020080b89929db02809102050a6964656d706f74656e74046e6f746500000cde0001d90130d9046f6e6365196578616d706c653a343032313a343062336436383761356339010001000000aeb8d0e3da29d1b9d0e3da29a201df010000df01809102082430313464616337342d316332362d373136662d613661372d643935376130633837646362046e6f746539016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000fde0001d90130d907636861696e2030196578616d706c653a343032313a343062336436383761356339010001000000b4b8d0e3da29e1b9d0e3da29a901a5020000a502809102082430313464616337342d316333312d373062392d623236642d643935373533316663653730046e6f746539016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000fde0001d90130d90762617463682030196578616d706c653a343032313a343062336436383761356339010001000000c1b8d0e3da29edb9d0e3da29aa01c7020000c7028091020b2430313464616337342d316333662d373166332d613332392d643935376436666237663338046e6f74653e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46c6566740012de0001d90130d90a6772617068206c656674196578616d706c653a343032313a343062336436383761356339010001000000ecb9d0e3da2981bad0e3da2914e0010000e0018091020f2430313464616337342d316333312d373062392d623236642d6439353735333166636536310863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c740016de0001d90130d90e6361746368206f66206261746368196578616d706c653a343032313a343062336436383761356339010001000000fab9d0e3da2988bad0e3da290c8202000082028091020c2430313464616337342d316366372d373762392d383538352d643935373864316466613231046e6f746539016d81a16692d929666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230a764656661756c740013de0001d90130d90b6669727374206368696c64196578616d706c653a343032313a343062336436383761356339010001000000a3bad0e3da29adbad0e3da2908ec010000ec018091020f2430313464616337342d316432312d373239362d383739632d643935373866343763653362046e6f746539016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c740016de0001d90130d90e66696e6973686564206368696c64196578616d706c653a343032313a343062336436383761356339
-0	1433117400378	2	2	318	0	0	0	limited	\\x9e724ec16bee90	\\x010001000000cdb8d0e3da29b4bad0e3da2920d8010000d8018091020a09726571756573742d31046e6f746500056170693a3111de0001d90130d909726571756573742031196578616d706c653a343032313a343062336436383761356339010001000000d0b8d0e3da29babad0e3da2926ee010000ee018091020a09726571756573742d32046e6f746500056170693a3111de0001d90130d909726571756573742032196578616d706c653a343032313a343062336436383761356339
-1	1433117400000	1	0	0	1	2533	2533	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	224	224	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	915	514	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	2078	394	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	3	21900	10503	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	1889	1889	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	454	238	limited	\\x6e6f7465	\\x
-4	1433117400000	1	1	994	0	0	34944	default	\\x617070726f76616c	\\x
-4	1433117400000	1	1	224	0	0	34944	default	\\x63616c6c6261636b	\\x
-4	1433117400000	1	2	915	0	0	34944	default	\\x6661696c5f6669727374	\\x
-4	1433117400000	1	7	2078	0	0	34944	default	\\x6e6f7465	\\x
-4	1433117400000	1	3	5737	0	0	34944	default	\\x6f72646572	\\x
-4	1433117400000	1	1	970	0	0	34944	default	\\x72656d696e646572	\\x
-4	1433117400000	1	2	454	0	0	34944	limited	\\x6e6f7465	\\x
-5	1433116800000	1	8	1366	0	0	85799777	default	\\x	\\x38
-5	1433116800000	1	2	318	0	0	85799628	limited	\\x	\\x38
-6	1433117400000	1	0	2	2	915	1433117400294	default	\\x6661696c5f6669727374	\\x30313464616337342d316333312d373062392d623236642d6439353735333166636537310056616c75654572726f72
-3	1433117400000	1	4643	20000	1	0	0	php	\\x00	\\x
-3	1433117400000	1	0	0	1	1	0	php	\\x02	\\x
+3	1433117400000	1	0	0	0	2	0	limited	\\x09	\\x
+0	1433117400562	10	8	1367	0	0	0	default	\\xd6e3f5256bdb6b	\\x010001000000deb8d0e3da29c8bad0e3da29d601930301009303ac92020804646f6e65046e6f746500000fde0001d90130d907747261636b6564196578616d706c653a353732323a316238376137353133326562010001000000ecb8d0e3da29d5bad0e3da29dd01d9020080b89929d902ac9202050a6964656d706f74656e74046e6f746500000cde0001d90130d9046f6e6365196578616d706c653a353732323a31623837613735313332656201000100000090b9d0e3da2985bbd0e3da29f401f6010000f601ac9202082430313464616337342d316337662d373361312d386236342d643935373339313365303230046e6f746539016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c74000fde0001d90130d907636861696e2030196578616d706c653a353732323a31623837613735313332656201000100000099b9d0e3da2998bbd0e3da29fc01a8020000a802ac9202082430313464616337342d316339342d373239622d383534352d643935373939613262393664046e6f746539016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74000fde0001d90130d90762617463682030196578616d706c653a353732323a316238376137353133326562010001000000abb9d0e3da29a6bbd0e3da29f801c5010000c501ac92020b2430313464616337342d316361392d373065612d623261342d643935376364663038383466046e6f74653e016d81a16693d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74a46c6566740012de0001d90130d90a6772617068206c656674196578616d706c653a353732323a316238376137353133326562010001000000a5bbd0e3da29bbbbd0e3da2915af010000af01ac92020f2430313464616337342d316339342d373239622d383534352d6439353739396132623935650863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c740016de0001d90130d90e6361746368206f66206261746368196578616d706c653a353732323a316238376137353133326562010001000000b2bbd0e3da29c2bbd0e3da290f900200009002ac92020c2430313464616337342d316461652d373564312d613565392d643935376132336537643934046e6f746539016d81a16692d929666c6f777e30313464616337342d316461652d373564312d613565392d643935376132336537643933a764656661756c740013de0001d90130d90b6669727374206368696c64196578616d706c653a353732323a316238376137353133326562010001000000e2bbd0e3da29f2bbd0e3da290eb0020000b002ac92020f2430313464616337342d316464662d373063382d396435342d643935376431613838363033046e6f746539016d81a16692d929666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032a764656661756c740016de0001d90130d90e66696e6973686564206368696c64196578616d706c653a353732323a316238376137353133326562
+0	1433117400580	2	2	318	0	0	0	limited	\\xf414a0dfb166b2	\\x010001000000c0b9d0e3da29fcbbd0e3da292dd8020000d802ac92020a09726571756573742d31046e6f746500056170693a3111de0001d90130d909726571756573742031196578616d706c653a353732323a316238376137353133326562010001000000c3b9d0e3da2984bcd0e3da29349d0200009d02ac92020a09726571756573742d32046e6f746500056170693a3111de0001d90130d909726571756573742032196578616d706c653a353732323a316238376137353133326562
+1	1433117400000	1	0	0	1	2363	2363	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	175	175	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	1016	566	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	2063	403	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	3	32000	16667	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	1610	1610	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	629	344	limited	\\x6e6f7465	\\x
+4	1433117400000	1	1	1013	0	0	35116	default	\\x617070726f76616c	\\x
+4	1433117400000	1	1	175	0	0	35116	default	\\x63616c6c6261636b	\\x
+4	1433117400000	1	2	1016	0	0	35116	default	\\x6661696c5f6669727374	\\x
+4	1433117400000	1	7	2063	0	0	35116	default	\\x6e6f7465	\\x
+4	1433117400000	1	3	6401	0	0	35116	default	\\x6f72646572	\\x
+4	1433117400000	1	1	789	0	0	35116	default	\\x72656d696e646572	\\x
+4	1433117400000	1	2	629	0	0	35116	limited	\\x6e6f7465	\\x
+5	1433116800000	1	8	1367	0	0	85799608	default	\\x	\\x38
+5	1433116800000	1	2	318	0	0	85799428	limited	\\x	\\x38
+6	1433117400000	1	0	2	2	1016	1433117400480	default	\\x6661696c5f6669727374	\\x30313464616337342d316339342d373239622d383534352d6439353739396132623936650056616c75654572726f72
+3	1433117400000	1	6988	51000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	0	0	1	0	php	\\x02	\\x
+3	1433117400000	1	1	0	0	0	0	php	\\x03	\\x
 3	1433117400000	1	0	1	0	0	0	php	\\x08	\\x
-3	1433117400000	1	0	0	1	0	0	php	\\x09	\\x
-1	1433117400000	1	0	0	2	4643	3399	php	\\x696e766f696365	\\x
-4	1433117400000	1	2	1100	0	0	34944	php	\\x696e766f696365	\\x
+3	1433117400000	1	0	0	0	1	0	php	\\x09	\\x
+1	1433117400000	1	0	0	2	6988	4987	php	\\x696e766f696365	\\x
+4	1433117400000	1	2	1219	0	0	35116	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c230000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b8ebe6a7e48c0597
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c7a0000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000011cecba788e8d43fc
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741cc30000014dac741cc30000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000120d259007c13de0b
-5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741cc40000014dac741cc40000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000159c5d8c19bdbc939
+5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741d770000014dac741d770000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c7fbb3355ed26def
+5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741d770000014dac741d770000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000011a774d90e9bfd9c5
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741cc400000000000000000000014db19a78c400ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bfc9f0d08cc39169
-6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741ccd0000014dac741ccd000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010f141af53c5e8992
-6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741ccd00000000000000000000014dad4fd6cd00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000018a7918557d101dfa
-4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741cb30000014dac741cb4000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0014bf4f283d0d100ae
-4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741cf50000014dac741cf6000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001777e73b2a6136061
-4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741cf70000014dac741cf7000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001ef56903aaff45d16
-4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741cf70000014dac741d20000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316366372d373762392d383538352d64393537386431646661323100ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000010426c7fd0bd8a9c6
-4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741d2100000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316432312d373239362d383739632d6439353738663437636533610000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316432312d373239362d383739632d64393537386634376365336200ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316432312d373239362d383739632d62666532386634376365336300ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000102713d0fe08ab697
-4	default	\\x6d666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741d990000014dac741d99000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bedaa9dbe7d9e15a
-23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741d990000014dac741d9a000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d00000000000000000001000133e11f5a9e65ac63
-23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741da300000000000000000000014dacab0c2300ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000177e72660dbf6f2f1
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac741e3300000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000100000000000000000165f8b2d03242fe3c
+5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741d7800000000000000000000014db19a797800ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001696421e341fbf909
+6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741d7f0000014dac741d7f000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b3ae4c94892238ba
+6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741d7f00000000000000000000014dad4fd77f00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000165eaaf38b51e7ff6
+4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741d630000014dac741d66000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0013fcac2b60fc035d4
+4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741dac0000014dac741dad000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001063de71e72c4c48b
+4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741dad0000014dac741dad000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001e27084278bce2f72
+4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741dae0000014dac741dde000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316461652d373564312d613565392d643935376132336537643933000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316461652d373564312d613565392d64393537613233653764393400ffffffffffffffffffffffffffffffff000000000000000c000000000000000000000000000000000161c753c7eb2e9a48
+4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741ddf00000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316464662d373063382d396435342d6439353764316138383630320000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316464662d373063382d396435342d64393537643161383836303300ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316464662d373063382d396435342d62666532643161383836303400ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001a96837b7c49ea384
+4	default	\\x6d666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741ecd0000014dac741ecd000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000018f4f115cee8ce832
+23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741ecf0000014dac741ed0000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d0000000000000000000100016fcbe081b786d67b
+23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741edc00000000000000000000014dacab0d5c00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c5812708ac974b43
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac741fd400000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001000000000000000001c92ae3cd5a238100
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400144	15	19	limited	\\x6170693a31
-1433117400596	41	19	limited	\\x6163636f756e743a37
-1433117400596	42	19	limited	\\x6163636f756e743a37
+1433117400260	15	19	limited	\\x6170693a31
+1433117401002	41	19	limited	\\x6163636f756e743a37
+1433117401003	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400141	13	1433118000336	19	limited	\\x6170693a31
-1433117400594	40	1433118000610	19	limited	\\x6163636f756e743a37
+1433117400256	13	1433118000523	19	limited	\\x6170693a31
+1433117401000	40	1433118001026	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -4219,65 +4304,65 @@ t	1	0
 COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at, recount_at, floor_txid, flags, queue, pending_txids, recount_groups, gap_starts, gap_ends) FROM stdin;
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 12	866	0	0	1433120400000	\N	866	0	periodic	{}	\N	\N	\N
-8	883	0	0	0	\N	883	0	later	{}	\N	\N	\N
-36	891	0	0	1433117460313	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-18	956	0	0	1433131800376	\N	956	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+8	883	0	0	0	\N	883	0	later	{}	\N	{"\\\\x6f"}	{"\\\\x70"}
+36	891	0	0	1433117460497	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+18	956	0	0	1433131800576	\N	956	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800261	5	1	19	default	f	f
-1433131800270	6	1	19	default	f	f
-1748736600362	4	1	19	default	f	f
-1433121000484	23	1	19	php	f	f
-1433131800507	29	8	19	default	f	f
-1433131800591	39	12	19	crashed	f	f
-1433117400622	46	10	19	crashed	f	t
+1433203800441	5	1	19	default	f	f
+1433131800448	6	1	19	default	f	f
+1748736600557	4	1	19	default	f	f
+1433121000798	23	1	19	php	f	f
+1433131800850	29	8	19	default	f	f
+1433131800993	39	12	19	crashed	f	f
+1433117401039	46	10	19	crashed	f	t
 \.
 
 COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-10	1433117400125	1433117400125	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c31-70b9-b26d-bfe2531fce72	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74	\\xa762617463682032
-12	1433117400134	1433117400134	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c3f-71f3-a329-bfe2d6fb7f39	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400144	1433117400144	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400088	1433117400088	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000223	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
-2	1433117400093	1433117400093	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800229	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
-3	1433117400093	1433117400093	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400232	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-22	1433117400360	1433117400360	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d21-7296-879c-bfe28f47ce3c	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736600362	1433117400093	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361000000000000000000	\N	\\xc0
-5	1433203800261	1433117400094	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-6	1433131800270	1433117400094	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-17	1433117400284	1433117400284	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c26-716f-a6a7-bfe2a0c87dcc	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74	\\x9100
-9	1433117400116	1433117400116	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400294	\N	\N	\N	\N	\N	default	014dac74-1c31-70b9-b26d-d957531fce71	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74	\\xa762617463682031
-23	1433121000484	1433117400441	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117400494	1433117400494	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117400496	1433117400496	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117400502	1433117400502	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117400506	1433117400506	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117400506	1433117400506	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131800507	1433117400507	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117400507	1433117400507	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117400508	1433117400508	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
-32	1433117400509	1433117400509	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400515	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117400520	1433117400520	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1dbe-70d4-9963-0facbbb476fb	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741dbe
-34	1433117400525	1433117400525	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117400532	1433117400532	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117400533	1433117400533	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117400534	1433117400534	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117400570	1433117400570	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
-39	1433131800591	1433117400577	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-41	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117400596	1433117400596	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-40	1433117400612	1433117400594	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117400622	1433117400622	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
-43	1433117400597	1433117400597	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
-44	1433117400598	1433117400598	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+10	1433117400231	1433117400231	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c94-729b-8545-bfe299a2b96f	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74	\\xa762617463682032
+12	1433117400245	1433117400245	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1ca9-70ea-b2a4-bfe2cdf08850	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400260	1433117400260	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400158	1433117400158	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000392	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400172	1433117400172	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800405	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400176	1433117400176	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400408	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+22	1433117400551	1433117400551	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1ddf-70c8-9d54-bfe2d1a88604	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032a764656661756c74	\\xad77616974696e67206368696c64
+4	1748736600557	1433117400178	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032000000000000000000	\N	\\xc0
+5	1433203800441	1433117400179	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+6	1433131800448	1433117400180	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+17	1433117400467	1433117400467	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c7f-73a1-8b64-bfe23913e021	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c74	\\x9100
+9	1433117400217	1433117400217	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400480	\N	\N	\N	\N	\N	default	014dac74-1c94-729b-8545-d95799a2b96e	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74	\\xa762617463682031
+23	1433121000798	1433117400718	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+24	1433117400814	1433117400814	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117400819	1433117400819	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+26	1433117400834	1433117400834	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117400848	1433117400848	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117400849	1433117400849	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+29	1433131800850	1433117400850	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117400851	1433117400851	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117400852	1433117400852	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117400853	1433117400853	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400864	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117400873	1433117400873	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1f1a-7170-875b-0fac3d7b5f2f	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741f1a
+34	1433117400883	1433117400883	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117400889	1433117400889	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117400890	1433117400890	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117400891	1433117400891	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117400966	1433117400966	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131800993	1433117400976	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+41	1433117401002	1433117401002	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117401003	1433117401003	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+40	1433117401028	1433117401000	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117401039	1433117401039	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+43	1433117401004	1433117401004	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+44	1433117401008	1433117401008	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x9ad30000014dac741c92d30000014dac741c92db000000196578616d706c653a343032313a343062336436383761356339db00000004646f6e65c0c0c0c2d3000000000000018ad30000000000008880"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741ca6d30000014dac741ca6db000000196578616d706c653a343032313a343062336436383761356339db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d30000000000000191d30000000000008880"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741ce4d30000014dac741ce4db000000196578616d706c653a343032313a343062336436383761356339db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d30000000000000202d30000000000008880"}	\N
-32	\N	{"\\\\x9ad30000014dac741dbed30000014dac741dbec0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741e06d30000014dac741e07db000000196578616d706c653a343032313a343062336436383761356362db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
+1	\N	{"\\\\x9ad30000014dac741d34d30000014dac741d34db000000196578616d706c653a353732323a316238376137353133326562db00000004646f6e65c0c0c0c2d30000000000000193d3000000000000892c"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741d56d30000014dac741d56db000000196578616d706c653a353732323a316238376137353133326562db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d30000000000000236d3000000000000892c"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741d9bd30000014dac741d9bdb000000196578616d706c653a353732323a316238376137353133326562db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d300000000000001c2d3000000000000892c"}	\N
+32	\N	{"\\\\x9ad30000014dac741f1ad30000014dac741f1ac0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741f99d30000014dac741f9adb000000196578616d706c653a353732323a316238376137353133326564db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -4286,66 +4371,66 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646364000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001b20582110257b543
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646262000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100019c3d8c0f9c7b2f38
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646263000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000190aade8e23f238c7
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646264000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e810fad3085126f2
-default	\\x55666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316332362d373136662d613661372d6439353761306338376463610113fb460cd29f474e
-default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653630000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f8e92bab53f42dd5
-default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653632000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017b9b087f2a01876f
-default	\\x55666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316333312d373062392d623236642d6439353735333166636536660187d358b2258e096b
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316333662d373166332d613332392d6439353764366662376633370143af00dc61e49cf4
-default	\\x66cfcecb9b9e9cc8cbd2ce9cccced2c8cf9dc6d29dcdc99bd29bc6cac8caccce999c9ac999	\\x0000000000000029666c6f777e30313464616337342d316333312d373062392d623236642d64393537353331666365366600000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653731000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c320000014dac741c37000000000000000000000000000000000000014dac741d0600000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001fb459cd256433269
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316337662d373361312d386236342d643935373339313365303232000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100011bdcaea848c56d45
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316337662d373361312d386236342d643935373339313365303130000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f3fbf0338ad59952
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316337662d373361312d386236342d643935373339313365303131000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001fb1bee0cf9629a65
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316337662d373361312d386236342d643935373339313365303132000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a92d55f5a79b9600
+default	\\x55666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316337662d373361312d386236342d64393537333931336530316601b2b21e875050baf5
+default	\\x4630313464616337342d316339342d373239622d383534352d6439353739396132623936636e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316339342d373239622d383534352d643935373939613262393564000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018f3dfa2c39a4aee5
+default	\\x4630313464616337342d316339342d373239622d383534352d6439353739396132623936636e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316339342d373239622d383534352d643935373939613262393566000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015d8b6e6dd18ba503
+default	\\x55666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316339342d373239622d383534352d64393537393961326239366301d4b9dec0d3899b28
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316361392d373065612d623261342d64393537636466303838346501c83514808172560c
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc6cbd2c8cdc69dd2c7cacbcad29bc6cac8c6c69ecd9dc6c99c	\\x0000000000000029666c6f777e30313464616337342d316339342d373239622d383534352d64393537393961326239366300000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316339342d373239622d383534352d643935373939613262393665000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c970000014dac741c9c000000000000000000000000000000000000014dac741dbf0000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000194decc86c01b549a
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9ccdc9d2c8cec999d29ec99ec8d29bc6cac89ecf9cc7c89b9c9e	\\x0000000000000029666c6f777e30313464616337342d316332362d373136662d613661372d64393537613063383764636100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c270000000000000000000000000000000000000000000000000000014dac741cd5000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000018939451705ca3f77
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463616e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc899d2c8cc9eced2c79dc9cbd29bc6cac8ccc6cecc9acfce99	\\x0000000000000029666c6f777e30313464616337342d316337662d373361312d386236342d64393537333931336530316600000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c820000000000000000000000000000000000000000000000000000014dac741d8900000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001d7972fdbb035fc9c
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031666e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663361000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c26eb7598ad07396
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663238000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015f37862d77c70ed3
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663239000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000190d13ced794fcfa8
-default	\\x4630313464616337342d316333662d373166332d613332392d6439353764366662376633376e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663261000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e5efbded907cacac
-default	\\x55666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337	\\x
-limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741c48000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741c4a000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff0000000000000000013c13b3d4b1391772
-limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741c4c000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff018a414b0c4597d92a
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316361392d373065612d623261342d643935376364663038383531000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001182530e02a3c321f
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316361392d373065612d623261342d643935376364663038383366000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000110205e5659067291
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316361392d373065612d623261342d643935376364663038383430000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100013c3699d9a5cd2100
+default	\\x4630313464616337342d316361392d373065612d623261342d6439353763646630383834656e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316361392d373065612d623261342d643935376364663038383431000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000191a638c5beb2bb47
+default	\\x55666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465	\\x
+limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741cb7000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741cbb000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000001f236fa60bf888788
+limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741cbe000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff018473a8ac177b4b60
 ,index	\\x73706572696f646963	\\x
 ,index	\\x6e686f75726c79	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1f95773696e74657276616c	\\x01eca6ddd019dffed9
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9570000000000000000000000000000000001133693e4f46412ad
-default	\\x66cfcecb9b9e9cc8cbd2ce9ccc99d2c8ce99ccd29ecccdc6d29bc6cac89bc9999dc899ccc8	\\x0000000000000029666c6f777e30313464616337342d316333662d373166332d613332392d64393537643666623766333700000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c3f0000014dac741c42000000000000000000000000000000000000014dac741cef00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001e3267af3d8e7f3da
+periodic	\\x740000014dace1f9d473696e74657276616c	\\x01bf9b4a05e9767de4
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9d4000000000000000000000000000000000143be8f4a4ebcd55e
+default	\\x66cfcecb9b9e9cc8cbd2ce9c9ec6d2c8cf9a9ed29dcd9ecbd29bc6cac89c9b99cfc7c7cb9a	\\x0000000000000029666c6f777e30313464616337342d316361392d373065612d623261342d64393537636466303838346500000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741ca90000014dac741cac000000000000000000000000000000000000014dac741da70000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000163795cd3f7d22781
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
-default	\\x4630313464616337342d316333662d373166332d613332392d643935376436666237663337750000000000000002	\\x000000000000000101e6011d3a248d4849
+default	\\x4630313464616337342d316361392d373065612d623261342d643935376364663038383465750000000000000002	\\x000000000000000101e6011d3a248d4849
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x53	\\x0000014dac741c62ffffffffffffffff010a0ea328487565fc
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7506c00000000000000000000000000000000001dbf51532834b16fc
-default	\\x4630313464616337342d316332362d373136662d613661372d6439353761306338376463617230	\\x98c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000001c6000000d3000000000000002430313464616337342d316332362d373136662d613661372d643935376130633837646362000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316332362d373136662d613661372d643935376130633837646361a764656661756c74000000000000000fde0001d90130d907636861696e2030ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000111f39bf2fc806a03
-default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536667230	\\x98c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000000c6000000d3000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653730000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000fde0001d90130d90762617463682030ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001ca9c0806a5f84642
-default	\\x4630313464616337342d316333312d373062392d623236642d64393537353331666365366666	\\x98c0c000c0db0000001c56616c75654572726f723a2072656a65637465642062617463682031db0000000a6661696c5f6669727374d30000000000000000c6000000d9000000000000002430313464616337342d316333312d373062392d623236642d643935373533316663653731000000000000000764656661756c74000000000000000a6661696c5f66697273740000000000000039016d81a16692d929666c6f777e30313464616337342d316333312d373062392d623236642d643935373533316663653666a764656661756c74000000000000000fde0001d90130d90762617463682031ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000015434620c6d68a26c
-default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536667231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316333312d373062392d623236642d6439353735333166636536666430313464616337342d316333312d373062392d623236642d643935373533316663653731	\\x
-default	\\x4630313464616337342d316333662d373166332d613332392d643935376436666237663337726c656674	\\x98c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d30000000000000000c6000000db000000000000002430313464616337342d316333662d373166332d613332392d643935376436666237663338000000000000000764656661756c7400000000000000046e6f7465000000000000003e016d81a16693d929666c6f777e30313464616337342d316333662d373166332d613332392d643935376436666237663337a764656661756c74a46c6566740000000000000012de0001d90130d90a6772617068206c656674ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001fa9bf511957802bf
-default	\\x740000014dac75075966500000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000000000000000000000	\\x0182696318cbb9531f
-default	\\x4630313464616337342d316366372d373762392d383538352d64393537386431646661323070	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
-default	\\x4630313464616337342d316366372d373762392d383538352d6439353738643164666132307230	\\x98c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000c6000000d7000000000000002430313464616337342d316366372d373762392d383538352d643935373864316466613231000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316366372d373762392d383538352d643935373864316466613230a764656661756c740000000000000013de0001d90130d90b6669727374206368696c64ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001503b84c81c12aeea
-default	\\x66cfcecb9b9e9cc8cbd2ce9c99c8d2c8c89dc6d2c7cac7cad29bc6cac8c79bce9b999ecdcf	\\x0000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741cf900000000000000000000014dac741d0c0000014db19a79190000014dac741d1900000000000000000000000000000001000000000000000c000000000000000000000000000000000000000000000000014542a1ff00904449
-default	\\x740000014db19a791966650000000000000029666c6f777e30313464616337342d316366372d373762392d383538352d64393537386431646661323000000000000000000000000000000000	\\x01d53e47c1f8c011be
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd738000000014dac741d3e0000000000000002017c61af4ed404062a
+periodic	\\x53	\\x0000014dac741ce0ffffffffffffffff0187f14396227b28ea
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac75073e0000000000000000000000000000000001e901532846b08d1d
+default	\\x4630313464616337342d316337662d373361312d386236342d6439353733393133653031667230	\\x98c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000001c6000000d3000000000000002430313464616337342d316337662d373361312d386236342d643935373339313365303230000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316337662d373361312d386236342d643935373339313365303166a764656661756c74000000000000000fde0001d90130d907636861696e2030ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001d90d7f46bd746ca7
+default	\\x4630313464616337342d316339342d373239622d383534352d6439353739396132623936637230	\\x98c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000000c6000000d3000000000000002430313464616337342d316339342d373239622d383534352d643935373939613262393664000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74000000000000000fde0001d90130d90762617463682030ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000013ee2f991b9316870
+default	\\x4630313464616337342d316339342d373239622d383534352d64393537393961326239366366	\\x98c0c000c0db0000001c56616c75654572726f723a2072656a65637465642062617463682031db0000000a6661696c5f6669727374d30000000000000000c6000000d9000000000000002430313464616337342d316339342d373239622d383534352d643935373939613262393665000000000000000764656661756c74000000000000000a6661696c5f66697273740000000000000039016d81a16692d929666c6f777e30313464616337342d316339342d373239622d383534352d643935373939613262393663a764656661756c74000000000000000fde0001d90130d90762617463682031ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000173ca8c3b4ded46ca
+default	\\x4630313464616337342d316339342d373239622d383534352d6439353739396132623936637231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316339342d373239622d383534352d6439353739396132623936636430313464616337342d316339342d373239622d383534352d643935373939613262393665	\\x
+default	\\x4630313464616337342d316361392d373065612d623261342d643935376364663038383465726c656674	\\x98c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d30000000000000000c6000000db000000000000002430313464616337342d316361392d373065612d623261342d643935376364663038383466000000000000000764656661756c7400000000000000046e6f7465000000000000003e016d81a16693d929666c6f777e30313464616337342d316361392d373065612d623261342d643935376364663038383465a764656661756c74a46c6566740000000000000012de0001d90130d90a6772617068206c656674ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001dc3446d6b34305af
+default	\\x740000014dac75081166500000000000000029666c6f777e30313464616337342d316461652d373564312d613565392d64393537613233653764393300000000000000000000000000000000	\\x01c83dd55d2d4f6ece
+default	\\x4630313464616337342d316461652d373564312d613565392d64393537613233653764393370	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
+default	\\x4630313464616337342d316461652d373564312d613565392d6439353761323365376439337230	\\x98c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000c6000000d7000000000000002430313464616337342d316461652d373564312d613565392d643935376132336537643934000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316461652d373564312d613565392d643935376132336537643933a764656661756c740000000000000013de0001d90130d90b6669727374206368696c64ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000017388a95ef1946a24
+default	\\x66cfcecb9b9e9cc8cbd2ce9b9e9ad2c8ca9bced29eca9ac6d29bc6cac89ecdcc9ac89bc6cc	\\x0000000000000029666c6f777e30313464616337342d316461652d373564312d613565392d64393537613233653764393300000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741db100000000000000000000014dac741dc60000014db19a79d60000014dac741dd600000000000000000000000000000001000000000000000c00000000000000000000000000000000000000000000000001e243ed54be686fe2
+default	\\x740000014db19a79d666650000000000000029666c6f777e30313464616337342d316461652d373564312d613565392d64393537613233653764393300000000000000000000000000000000	\\x01ad76421cf92e2255
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd800000000014dac741e090000000000000002014174732b15dda44b
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff000000000000000000000000000000000000000100000000000000000000000000000000000000000000000000014256fadc442e5d59
-default	\\x740000014dac75078266500000000000000029666c6f777e30313464616337342d316432312d373239362d383739632d64393537386634376365336100000000000000000000000000000000	\\x01441654ab78f4b074
-default	\\x55666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361	\\x
-default	\\x4630313464616337342d316432312d373239362d383739632d64393537386634376365336170	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcdced2c8cdc6c9d2c7c8c69cd29bc6cac8c799cbc89c9acc9e	\\x0000000000000029666c6f777e30313464616337342d316432312d373239362d383739632d64393537386634376365336100000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d220000000000000000000000000000000000000000000000000000014dac741d2f00000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001308e9276e4031a10
-default	\\x4630313464616337342d316432312d373239362d383739632d6439353738663437636533617230	\\x98c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000c6000000da000000000000002430313464616337342d316432312d373239362d383739632d643935373866343763653362000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316432312d373239362d383739632d643935373866343763653361a764656661756c740000000000000016de0001d90130d90e66696e6973686564206368696c64ffffffffffffffffffffffffffffffff0000000000000000000000000000000000000000000000000000000000000000000000000179bb1d4b3106ed0f
-limited	\\x740000014dad4fd7386c6170693a31	\\x01bf2203feb3c473d6
+default	\\x740000014dac75084166500000000000000029666c6f777e30313464616337342d316464662d373063382d396435342d64393537643161383836303200000000000000000000000000000000	\\x01a1b879f5f584a51d
+default	\\x55666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032	\\x
+default	\\x4630313464616337342d316464662d373063382d396435342d64393537643161383836303270	\\x98c0c000c0c0db000000056f72646572d30000000000000000c60000007000000000000000056f72646572000000000000000764656661756c7400000000000000056f72646572ffffffffffffffff0000000000000003de0000ffffffffffffffffffffffffffffffff000000000000000000000000000000000000000000000000000000000000000000000000016341da77acb220dc
+default	\\x66cfcecb9b9e9cc8cbd2ce9b9b99d2c8cf9cc7d2c69bcacbd29bc6cac89bce9ec7c7c9cfcd	\\x0000000000000029666c6f777e30313464616337342d316464662d373063382d396435342d64393537643161383836303200000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741de10000000000000000000000000000000000000000000000000000014dac741df500000000000000000000000000000000000000000000000f0000000000000000000000000000000000000000000000000176e50f73fe846ce4
+default	\\x4630313464616337342d316464662d373063382d396435342d6439353764316138383630327230	\\x98c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000001c6000000da000000000000002430313464616337342d316464662d373063382d396435342d643935376431613838363033000000000000000764656661756c7400000000000000046e6f74650000000000000039016d81a16692d929666c6f777e30313464616337342d316464662d373063382d396435342d643935376431613838363032a764656661756c740000000000000016de0001d90130d90e66696e6973686564206368696c64ffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000001883e668e28a44b26
+limited	\\x740000014dad4fd8006c6170693a31	\\x01a75fb5516cc617ef
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d538000000000000000000000000000000000010000000000000000000000000000000000000000000000000001dbedc76c4ab25ac1
 \.
 
@@ -4353,36 +4438,36 @@ COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_pause (queue, until, attribution) FROM stdin;
-paused	0	\\x0000014dac741dd2000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
+paused	0	\\x0000014dac741f38000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400125	10	8	19	later
-1433117400134	12	12	19	later
-1433117400284	17	2	19	later
-1433117400360	22	14	19	later
-1433117400494	24	225	19	php
-1433117400496	25	225	19	python
-1433117400502	26	6	19	default
-1433117400506	27	7	1	default
-1433117400506	28	10	19	default
-1433117400507	30	8	19	default
-1433117400508	31	7	19	default
-1433117400520	33	45	19	default
-1433117400525	34	7	19	paused
-1433117400532	35	218	19	python
-1433117400533	36	218	19	php
-1433117400534	37	64	19	python
-1433117400570	38	33	19	python
+1433117400231	10	8	19	later
+1433117400245	12	12	19	later
+1433117400467	17	2	19	later
+1433117400551	22	14	19	later
+1433117400814	24	225	19	php
+1433117400819	25	225	19	python
+1433117400834	26	6	19	default
+1433117400848	27	7	1	default
+1433117400849	28	10	19	default
+1433117400851	30	8	19	default
+1433117400852	31	7	19	default
+1433117400873	33	45	19	default
+1433117400883	34	7	19	paused
+1433117400889	35	218	19	python
+1433117400890	36	218	19	php
+1433117400891	37	64	19	python
+1433117400966	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	1075577618987358108	3	limited
-43	119929593903546448	4	crashed
-44	3340250986610790332	5	crashed
+40	863849679880799831	3	limited
+43	436907596144828643	4	crashed
+44	4393835892534301902	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -4397,9 +4482,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:4021:40b3d687a5cb	1433117403618	3000	1433117400581	f	{40}	{1075577618987358108}	\N	\N	\N	\N	\N	\N	\N	\N
-4	example:4021:40b3d687a5cc	1433117403620	3000	1433117400619	f	{43}	{119929593903546448}	\N	\N	\N	\N	\N	\N	\N	\N
-5	example:4021:40b3d687a5cd	1433117403621	3000	1433117400620	f	{44}	{3340250986610790332}	\N	\N	\N	\N	\N	\N	\N	\N
+3	example:5722:1b87a75132ed	1433117404035	3000	1433117400983	f	{40}	{863849679880799831}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:5722:1b87a75132ee	1433117404037	3000	1433117401035	f	{43}	{436907596144828643}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:5722:1b87a75132ef	1433117404038	3000	1433117401037	f	{44}	{4393835892534301902}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
