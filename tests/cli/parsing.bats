@@ -128,7 +128,8 @@ load helpers
         assert_stdout_contains 'last 120 minutes'
     done
     jobqueue cancel a
-    run_jobqueue 1 forget --hours=1
+    run_jobqueue 0 forget --hours=1
+    assert_stdout '0 forgotten'
     run_jobqueue 0 forget --hours=1ms
 }
 
