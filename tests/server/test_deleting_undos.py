@@ -161,8 +161,11 @@ def test_command_fails(queue: Queue, dsn: str, state: str, command: str) -> None
 def test_request_is_a_conflict(server: Server, queue: Queue, path: str, name: str) -> None:
     add_jobs(queue, "ready")
     refusal = Api(server).request("POST", path, name)
+    while '"complete":false' in refusal.text:  # the request's time ran out first (rule X4)
+        refusal = Api(server).request("POST", path, name)
     assert refusal.status == 409 and "pending undos" in refusal.text
-    Api(server).post(path, name, without_undo="true")
+    while not Api(server).post(path, name, without_undo="true").get("complete", True):
+        pass
     assert "saga" not in stored(queue)
 
 
