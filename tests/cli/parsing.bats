@@ -131,6 +131,7 @@ load helpers
     run_jobqueue 0 forget --hours=1
     assert_stdout '0 forgotten'
     run_jobqueue 0 forget --hours=1ms
+    assert_stdout '1 forgotten'
 }
 
 @test "states, reasons, pairs and lists are validated" {
