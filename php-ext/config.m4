@@ -90,6 +90,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
+    steps/child_results.c steps/children.c steps/failure.c steps/preconditions.c steps/replay.c \
+    steps/suspend.c steps/undo.c steps/value.c steps/wait.c \
     worker/arguments.c worker/attempt.c worker/callback.c worker/events.c worker/failure_hook.c \
     worker/handler.c worker/job_error.c worker/opcache.c worker/output.c worker/process.c \
     worker/reload.c worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
@@ -184,6 +186,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
 
   PHP_ADD_BUILD_DIR([$ext_builddir/classes])
   PHP_ADD_BUILD_DIR([$ext_builddir/codec])
+  PHP_ADD_BUILD_DIR([$ext_builddir/steps])
   PHP_ADD_BUILD_DIR([$ext_builddir/worker])
   PHP_ADD_INCLUDE([PHP_EXT_SRCDIR()])
   PHP_NEW_EXTENSION([jobqueue], [$jobqueue_sources], [$ext_shared],, [$jobqueue_cflags])

@@ -288,7 +288,7 @@ static void call_handler(void *argument)
     php_jobq_attempt *attempt = argument;
     if (php_jobq_handler_build(attempt) == SUCCESS) {
         /* Job::sleep() and other steps that wait end the handler by unwinding PHP's stack. The
-         * unwinding stops at a "boundary" such as this one (classes/step.c). */
+         * unwinding stops at a "boundary" such as this one (steps/suspend.c). */
         job_object(attempt)->boundaries++;
         php_jobq_handler_run(attempt);
         php_jobq_job_leave_boundary(job_object(attempt));

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Job::call() and callAll(), with which a handler runs other jobs and gets their results:
+ *
+ *     $urls = $job->callAll('resize', ['small' => new Resize(64), 'large' => new Resize(512)]);
+ *
+ * The first call pushes the child jobs and suspends the parent, which ends this run of its handler.
+ * When the children have ended, the handler runs again from the top, and the same call returns
+ * their results. If the parent fails later, a further run calls the optional `undo` function.
+ */
+#include "php_jobqueue.h"
+
+#include <jobqueue/sys/array.h>
+#include <zend_smart_str.h>
+
+#include "steps/steps.h"
+
+static const char *const option_names[] = {"tries", "backoff", NULL}; /* of the undo */
+enum { OPTION_TRIES, OPTION_BACKOFF };
+
+typedef struct {
+    php_jobq_step_function function; /* not initialized if the call has no undo */
+    zval *options[JOBQ_ARRAY_LENGTH(option_names)];
+    bool is_of_one_child; /* from call(): the undo gets one result instead of an array */
+} children_undo;
+
+/* Joins the array's keys with NUL bytes, or returns "" for a list. The library uses this to check
+ * that every run calls the same child jobs. */
+static zend_string *join_keys(HashTable *items)
+{
+    smart_str out = {0};
+    zend_string *key;
+    zend_ulong index;
+    if (zend_array_is_list(items)) {
+        return ZSTR_EMPTY_ALLOC();
+    }
+    ZEND_HASH_FOREACH_KEY (items, index, key) {
+        if (key) {
+            smart_str_append(&out, key);
+        } else {
+            smart_str_append_long(&out, (zend_long)index);
+        }
+        smart_str_appendc(&out, '\0');
+    }
+    ZEND_HASH_FOREACH_END();
+    return smart_str_extract(&out);
+}
+
+/* Pushes the child jobs, fills the empty array `results`, or runs the undo. `items` are as in
+ * Queue::batch(), and `within` is the timeout or NULL. */
+static void call_children(zval *self, const char *name, HashTable *items, zval *within,
+                          children_undo *undo, zval *results)
+{
+    int64_t ms;
+    if (php_jobq_step_read_timeout(within, "within", &ms) == FAILURE) {
+        return;
+    }
+    php_jobq_job *job = php_jobq_step_require_can_begin(self, name);
+    jobq_conf *options =
+        job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, undo->options) : NULL;
+    jobq_message **messages = options ? php_jobq_messages_new(items) : NULL;
+    if (!messages) {
+        jobq_conf_free(options);
+        return;
+    }
+
+    const size_t n = zend_hash_num_elements(items);
+    jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
+    zend_string *keys = join_keys(items);
+    const jobq_call call = {.messages = messages,
+                            .count = n,
+                            .keys = ZSTR_VAL(keys),
+                            .keys_size = ZSTR_LEN(keys),
+                            .timeout_ms = ms,
+                            .has_undo = ZEND_FCI_INITIALIZED(undo->function.fci),
+                            .undo_options = options};
+    const int rc = jobq_job_call(job->job, name, &call, &step, children);
+    zend_string_release(keys);
+    if (php_jobq_continue_or_end_run(job, name, rc, &step) == SUCCESS) {
+        if (step.state == JOBQ_STEP_UNDO) {
+            php_jobq_child_results_for_undo(job, name, items, children, results);
+            php_jobq_step_run_undo(
+                job, name, &step, &undo->function, options,
+                undo->is_of_one_child ? zend_hash_index_find(Z_ARRVAL_P(results), 0) : results);
+        } else {
+            php_jobq_child_results(job, name, items, children, results);
+        }
+    }
+    jobq_conf_free(options);
+    efree(children);
+    php_jobq_messages_free(messages);
+}
+
+ZEND_METHOD(JobQueue_Job, call)
+{
+    char *name;
+    size_t n;
+    zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
+    HashTable *options = php_jobq_named_arguments(execute_data);
+    children_undo undo = {.is_of_one_child = true};
+    php_jobq_accept_interval(execute_data, /* argument */ 4);
+    ZEND_PARSE_PARAMETERS_START(2, 5)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_ZVAL(child)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL(payload)
+        Z_PARAM_NUMBER_OR_NULL(within)
+        Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
+    ZEND_PARSE_PARAMETERS_END();
+
+    /* This is callAll() for the single item [$child, $payload, ...$options]. */
+    HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
+    Z_TRY_ADDREF_P(child);
+    Z_TRY_ADDREF_P(payload);
+    zend_hash_index_update(item, PHP_JOBQ_ITEM_JOB, child);
+    zend_hash_index_update(item, PHP_JOBQ_ITEM_PAYLOAD, payload);
+    array_init(&items);
+    add_next_index_array(&items, item);
+    array_init(&results);
+    call_children(ZEND_THIS, name, Z_ARRVAL(items), within, &undo, &results);
+    if (!EG(exception)) {
+        RETVAL_COPY(zend_hash_index_find(Z_ARRVAL(results), 0));
+    }
+    zval_ptr_dtor(&results);
+    zval_ptr_dtor(&items);
+}
+
+/* Copies an element of the iterable to the array `items`. It rejects a repeated key, as `yield
+ * from` produces, which would silently drop a child job. */
+static void collect_item(void *items, zval *key, zval *item)
+{
+    const uint32_t count = zend_hash_num_elements(items);
+    if (array_set_zval_key(items, key, item) == SUCCESS && zend_hash_num_elements(items) == count) {
+        zend_string *text = zval_get_string(key);
+        php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child job needs its own key",
+                             ZSTR_VAL(text));
+        zend_string_release(text);
+    }
+}
+
+/* Orders array elements by key, with integer keys (`h`) before string keys. */
+static int compare_keys(Bucket *a, Bucket *b)
+{
+    if (a->key && b->key) {
+        return zend_binary_strcmp(ZSTR_VAL(a->key), ZSTR_LEN(a->key), ZSTR_VAL(b->key),
+                                  ZSTR_LEN(b->key));
+    }
+    if (a->key || b->key) {
+        return a->key ? 1 : -1;
+    }
+    return ZEND_THREEWAY_COMPARE((zend_long)a->h, (zend_long)b->h);
+}
+
+ZEND_METHOD(JobQueue_Job, callAll)
+{
+    char *name;
+    size_t n;
+    zval *jobs, *within = NULL, items, results;
+    children_undo undo = {0};
+    php_jobq_accept_interval(execute_data, /* argument */ 3);
+    ZEND_PARSE_PARAMETERS_START(2, 6)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_ITERABLE(jobs)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_NUMBER_OR_NULL(within)
+        Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
+        Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_TRIES])
+        Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_BACKOFF])
+    ZEND_PARSE_PARAMETERS_END();
+
+    array_init(&items);
+    php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
+    /* The library matches children by position, but the application may list them in another order
+     * in each run. They are therefore sorted by key. */
+    HashTable *sorted = zend_array_dup(Z_ARRVAL(items));
+    zend_hash_sort(sorted, compare_keys, /* renumber */ false);
+    array_init(&results);
+    if (!EG(exception)) {
+        call_children(ZEND_THIS, name, sorted, within, &undo, &results);
+    }
+
+    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* the results get the caller's order of keys */
+    zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);
+    zval_ptr_dtor(&results);
+    zend_array_destroy(sorted);
+    zval_ptr_dtor(&items);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Checks that a handler may begin a step (Job::step(), sleep() and the like) or store its progress.
+ *
+ * The job must still be running, and no database transaction may be open. Otherwise a rollback
+ * could discard the step's writes although the step is stored as done and never runs again. In all
+ * functions, `name` is the step's name.
+ */
+#include "php_jobqueue.h"
+
+#include "steps/steps.h"
+
+/* Calls a framework's callback from guardSteps(), which throws if the framework has a database
+ * transaction open. */
+static void call_step_guard(php_jobq_job *job, const char *name)
+{
+    zval argument;
+    if (!Z_ISUNDEF(job->step_guard)) {
+        ZVAL_STRING(&argument, name);
+        php_jobq_call(&job->step_guard, 1, &argument, NULL);
+        zval_ptr_dtor(&argument);
+    }
+}
+
+/* Throws if a database connection that the worker knows has a transaction open. */
+static zend_result ensure_no_transaction(const php_jobq_job *job, const char *name)
+{
+    const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
+    const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
+    if (!connection) {
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+
+    php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
+                         "rollback would not undo the stored step; begin and commit the "
+                         "transaction inside the step, between its checkpoints",
+                         name, connection);
+    return FAILURE;
+}
+
+/* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. */
+zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name)
+{
+    /* The run has already ended, and this step is in a finally block, for example. */
+    if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
+        return php_jobq_end_run(job, name);
+    }
+    call_step_guard(job, name);
+    if (EG(exception)) {
+        return FAILURE;
+    }
+    if (!job->job || job->kind == PHP_JOBQ_EVENT) {
+        return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
+                                    name);
+    }
+    /* If the step's own function has called release(), fail() or delete(), its result is
+     * dropped. */
+    if (job->is_outcome_set && job->running_step) {
+        return php_jobq_end_run(job, name);
+    }
+    if (job->is_outcome_set) {
+        return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
+                                    name, jobq_outcome_name(job->outcome));
+    }
+    return ensure_no_transaction(job, name);
+}
+
+/* Returns the job if the step may begin. Otherwise throws and returns NULL. */
+php_jobq_job *php_jobq_step_require_can_begin(zval *self, const char *name)
+{
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
+    if (php_jobq_step_ensure_can_store(job, name) == FAILURE) {
+        return NULL;
+    }
+    if (job->running_step) {
+        php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
+                             name, job->running_step);
+    } else if (!Z_ISUNDEF(job->invalid_value)) {
+        /* An earlier step has succeeded, but its value could not be stored. A handler that has
+         * caught that exception must not go on as if the step had failed. */
+        Z_ADDREF(job->invalid_value);
+        zend_throw_exception_object(&job->invalid_value);
+    }
+    return EG(exception) ? NULL : job;
+}
+
+ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
+{
+    zval *object;
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_assign(&php_jobq_job_from(Z_OBJ_P(object))->step_guard, &fci.function_name);
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Starts and ends the undoing of a job. A step can have an "undo", a function that reverses it:
+ *
+ *     $job->step('charge', fn () => charge($order), undo: fn () => refund($order));
+ *
+ * When such a job is about to fail permanently, it is suspended instead. Its handler then runs
+ * again for each undo, newest first, and Job::step() calls that undo. After the last one, the job
+ * fails with JobUndone. JobInternals lets framework adapters do the same.
+ */
+#include "php_jobqueue.h"
+
+#include "steps/steps.h"
+
+/* Marks a point of no return: the steps so far are never undone. */
+ZEND_METHOD(JobQueue_Job, commit)
+{
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = php_jobq_step_require_can_begin(ZEND_THIS, "commit");
+    if (job) {
+        php_jobq_continue_or_end_run(job, "commit", jobq_job_commit(job->job, &step), &step);
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, isUndoing)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    const int rc = jobq_job_is_undoing(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
+    RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
+}
+
+/* For an adapter that is about to fail the job. If undos are pending, this suspends the job so that
+ * they run first, and returns true. The job's error is set only to pass the cause to the
+ * library. */
+ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
+{
+    zval *object;
+    zend_object *error;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+        Z_PARAM_OBJ_OF_CLASS(error, zend_ce_throwable)
+    ZEND_PARSE_PARAMETERS_END();
+    const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
+    if (!job->job || job->is_outcome_set) {
+        RETURN_FALSE;
+    }
+    php_jobq_set_job_exception(job->job, error);
+    const int rc = jobq_job_suspend_to_undo(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
+    jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0); /* clears the error */
+    RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
+}
+
+/* Announces that the job is about to fail permanently. If undos are pending, it is suspended
+ * instead, so that listeners see no failure before they have run. */
+void php_jobq_give_up(jobq_job *job, jobq_outcome outcome)
+{
+    jobq_job_give_up(job);
+    /* An error can be ignored: because the job has given up, the worker also checks for undos when
+     * it stores the outcome. */
+    jobq_job_suspend_to_undo(job, outcome);
+}
+
+/* After the handler, throws JobUndone if the job's last undo has run, or UndoFailed if its undos
+ * cannot be completed. Does not throw for any other job, except after a store error. */
+void php_jobq_throw_if_undos_ended(jobq_job *job)
+{
+    zend_class_entry *ce = php_jobq_ce_job_undone;
+    jobq_undo_end end;
+    const int rc = jobq_job_check_undos(job, &end);
+    if (rc <= 0) {
+        php_jobq_check(rc);
+    } else if (!end.is_undone) {
+        php_jobq_throw_coded(php_jobq_ce_undo_failed, "undo_failed", "%s", end.message);
+    } else {
+        php_jobq_throw_coded(ce, "job_undone", "%s", end.message);
+        zend_update_property_string(ce, EG(exception), ZEND_STRL("reason"), end.reason);
+        zend_update_property_string(ce, EG(exception), ZEND_STRL("errorClass"), end.error_class);
+        zend_update_property_bool(ce, EG(exception), ZEND_STRL("wasDead"), end.was_dead);
+    }
+}
+
+ZEND_METHOD(JobQueue_Internal_JobInternals, checkUndos)
+{
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_throw_if_undos_ended(php_jobq_job_from(Z_OBJ_P(object))->job);
+}
