@@ -89,6 +89,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
+    classes/worker_handlers.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
     steps/child_results.c steps/children.c steps/failure.c steps/preconditions.c steps/replay.c \
     steps/suspend.c steps/undo.c steps/value.c steps/wait.c \
