@@ -82,8 +82,9 @@ if test "$PHP_JOBQUEUE" != "no"; then
   command -v "${MAKE:-make}" >/dev/null 2>&1 || AC_MSG_ERROR([jobqueue: make is missing (Debian: apt-get install make)])
   jobqueue_sources="jobqueue.c environment.c error.c options.c \
     classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
+    classes/as_job_checks.c classes/as_job_class_choice.c classes/as_job_class_kind.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
-    classes/job.c classes/job_info.c classes/next.c classes/step.c \
+    classes/id_object.c classes/job.c classes/job_info.c classes/next.c classes/step.c \
     classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_eraser.c \
     classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
     classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \

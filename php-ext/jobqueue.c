@@ -128,7 +128,8 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_secret();
     php_jobq_ce_state = register_class_JobQueue_State();
     php_jobq_register_as_job();
-    php_jobq_register_as_job_types();
+    php_jobq_register_payload_value();
+    php_jobq_register_array_of();
     php_jobq_register_job();
     php_jobq_register_step();
     php_jobq_ce_job_info = register_class_JobQueue_JobInfo();

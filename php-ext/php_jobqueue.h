@@ -114,8 +114,9 @@ void php_jobq_register_step(void);
 void php_jobq_register_event(void);
 void php_jobq_register_value_types(void); /* BigInt, Bytes and the like */
 void php_jobq_register_secret(void);
-void php_jobq_register_as_job(void);       /* the attribute #[AsJob] */
-void php_jobq_register_as_job_types(void); /* PayloadValue and #[ArrayOf] */
+void php_jobq_register_as_job(void);   /* the attribute #[AsJob] */
+void php_jobq_register_array_of(void); /* the attribute #[ArrayOf] */
+void php_jobq_register_payload_value(void);
 
 /* ---- the structs behind Queue, Worker and Job ------------------------------------------------ */
 
@@ -568,7 +569,7 @@ bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_strin
 /* Returns whether the value is or refers to an object of a sensitive class. Runs no user code. */
 bool php_jobq_contains_sensitive(zval *value);
 
-/* ---- classes/as_job_types.c ------------------------------------------------------------------ */
+/* ---- classes/as_job_types.c, as_job_class_kind.c, as_job_class_choice.c ---------------------- */
 
 /* How the objects of a class are stored as constructor arguments of a job. */
 typedef enum {

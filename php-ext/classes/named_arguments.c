@@ -15,10 +15,10 @@
 
 #include <ext/date/php_date.h>
 #include <zend_closures.h>
-#include <zend_enum.h>
+
+#include "classes/id_object.h"
 
 enum { MAX_ARGUMENTS = 32, MAX_ELEMENTS = 32, MAX_STRING_BYTES = 128 };
-enum { MAX_ID_DEPTH = 2 }; /* an OrderId may wrap a Uuid */
 
 #define ELLIPSIS "\xe2\x80\xa6"
 
@@ -56,58 +56,11 @@ static bool copy_date(zval *date, zval *out)
     return true;
 }
 
-static zend_function *find_sleep(const zend_class_entry *ce)
-{
-    return zend_hash_find_ptr(&ce->function_table, ZSTR_KNOWN(ZEND_STR_SLEEP));
-}
-
-static bool is_ramsey_uuid(const zend_class_entry *ce)
-{
-    for (uint32_t i = 0; i < ce->num_interfaces; i++) {
-        if (zend_string_equals_literal(ce->interfaces[i]->name, "Ramsey\\Uuid\\UuidInterface")) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns whether the object is a simple identifier, such as an OrderId, whose __toString() is safe
- * to call. Other objects may render a template, read a stream or load an entity there. An
- * identifier holds only scalars and other identifiers, and none of them is marked as sensitive. */
-static bool is_id_object(zend_object *object, int depth)
-{
-    const zend_class_entry *ce = object->ce;
-    if (!ce->__tostring || depth > MAX_ID_DEPTH) {
-        return false;
-    }
-    /* A class that customizes its serialization may be keeping a value out of the store. The UUIDs
-     * that Laravel uses do that too, but are known to be identifiers. */
-    if (ce->__serialize || find_sleep(ce)) {
-        return is_ramsey_uuid(ce);
-    }
-    for (int i = 0; i < ce->default_properties_count; i++) {
-        const zval *value = OBJ_PROP_NUM(object, i);
-        const bool is_scalar = Z_TYPE_P(value) >= IS_NULL && Z_TYPE_P(value) <= IS_STRING;
-        if (!is_scalar &&
-            !(Z_TYPE_P(value) == IS_OBJECT && is_id_object(Z_OBJ_P(value), depth + 1))) {
-            return false;
-        }
-    }
-    return ce->type == ZEND_USER_CLASS && !php_jobq_is_sensitive_class(ce);
-}
-
-/* Copies the result of __toString(). If that throws, the argument is omitted and the dispatch goes
- * on. Only exit(), JobTimeout and JobStop propagate, because they are meant for the calling
- * code. */
+/* Copies the text of an identifier object, such as an OrderId. */
 static bool copy_id_object(zval *id, zval *out)
 {
-    zend_string *text = zval_try_get_string(id);
+    zend_string *text = php_jobq_id_object_text(id);
     if (!text) {
-        const zend_class_entry *thrown = EG(exception)->ce;
-        if (instanceof_function(thrown, zend_ce_throwable) && thrown != php_jobq_ce_job_timeout &&
-            thrown != php_jobq_ce_job_stop) {
-            zend_clear_exception();
-        }
         return false;
     }
     const bool is_copied = copy_string(text, out);
@@ -127,7 +80,7 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
     if (instanceof_function(object->ce, php_date_get_interface_ce())) {
         return copy_date(value, out);
     }
-    if (is_id_object(object, /* depth */ 1)) {
+    if (php_jobq_is_id_object(object)) {
         return copy_id_object(value, out);
     }
     if (!convert || call_user_function(NULL, NULL, convert, &converted, 1, value) == FAILURE) {
@@ -312,6 +265,11 @@ static void add_arguments(HashTable *arguments, HashTable *entries,
     }
     ZEND_HASH_FOREACH_END();
     zend_hash_destroy(&deferred_maps);
+}
+
+static zend_function *find_sleep(const zend_class_entry *ce)
+{
+    return zend_hash_find_ptr(&ce->function_table, ZSTR_KNOWN(ZEND_STR_SLEEP));
 }
 
 /* Returns a new reference to the object's properties, or NULL if they are unknown, and sets
