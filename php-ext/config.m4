@@ -87,6 +87,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/id_object.c classes/job.c classes/job_info.c classes/next.c classes/step.c \
     classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_eraser.c \
     classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
+    classes/admin_call.c classes/pdo.c classes/queue_testing.c \
     classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \

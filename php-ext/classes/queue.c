@@ -7,13 +7,12 @@
  *
  *  - $queue->using($pdo) returns a "view", a Queue that pushes through the application's database
  *    connection. Its other methods act on the original $queue, which is its parent or root.
- *  - In an application's tests, replaceAll() redirects every Queue to the test's own Queue.
+ *  - In an application's tests, queue_testing.c redirects every Queue to the test's own Queue.
  */
 #include "php_jobqueue.h"
 
 #include <jobqueue/sys/view.h>
 #include <zend_attributes.h>
-#include <zend_closures.h>
 #include <zend_interfaces.h>
 
 #include "arginfo/queue_arginfo.h"
@@ -283,28 +282,6 @@ ZEND_METHOD(JobQueue_Queue, on)
         RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
-}
-
-/* Redirects every Queue to a test's `queue`, or ends the redirection if that is NULL. A test has no
- * worker, so a method that waits for a job calls the closure `run_jobs` to run the queued jobs.
- * `transactions` is the test's Testing\MemoryTransactions. Both are optional. */
-void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions)
-{
-    php_jobq_assign(&JQG(test_transactions), transactions ? transactions : &EG(uninitialized_zval));
-    php_jobq_assign(&JQG(test_queue), queue ? queue : &EG(uninitialized_zval));
-    php_jobq_assign(&JQG(run_test_jobs), run_jobs ? run_jobs : &EG(uninitialized_zval));
-}
-
-ZEND_METHOD(JobQueue_Internal_QueueInternals, replaceAll)
-{
-    zval *queue, *run_jobs = NULL, *transactions = NULL;
-    ZEND_PARSE_PARAMETERS_START(1, 3)
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(queue, php_jobq_ce_queue)
-        Z_PARAM_OPTIONAL
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(run_jobs, zend_ce_closure)
-        Z_PARAM_OBJECT_OR_NULL(transactions)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queues_replace(queue, run_jobs, transactions);
 }
 
 void php_jobq_register_queue(void)

@@ -13,54 +13,7 @@
 #include <zend_interfaces.h>
 #include <zend_weakrefs.h>
 
-/* The extension does not depend on PDO, so the class may not exist. */
-static bool is_pdo(zval *value)
-{
-    const zend_class_entry *pdo = zend_hash_str_find_ptr(CG(class_table), ZEND_STRL("pdo"));
-    return pdo && php_jobq_is_instance(value, pdo);
-}
-
-/* Calls a method of a PDO or PDOStatement, and throws if it fails in the silent error mode. */
-static bool call_pdo(zval *object, const char *method, zval *first, zval *second, zval *result)
-{
-    zval info;
-    zend_call_method(Z_OBJ_P(object), Z_OBJCE_P(object), NULL, method, strlen(method), result,
-                     second ? 2 : 1, first, second);
-    if (!EG(exception) && Z_TYPE_P(result) == IS_FALSE) {
-        zend_call_method_with_0_params(Z_OBJ_P(object), Z_OBJCE_P(object), NULL, "errorinfo",
-                                       &info);
-        zval *text = Z_TYPE(info) == IS_ARRAY
-                         ? zend_hash_index_find(Z_ARRVAL(info), PDO_ERROR_INFO_MESSAGE)
-                         : NULL;
-        php_jobq_throw(php_jobq_ce_queue_exception, "cannot push through the PDO connection: %s",
-                       text && Z_TYPE_P(text) == IS_STRING ? Z_STRVAL_P(text) : "unknown error");
-        zval_ptr_dtor(&info);
-    }
-    return !EG(exception);
-}
-
-/* Prepares and executes the SQL on the view's PDO, and fetches all rows. The statement is freed at
- * once, which also discards the extra result that MySQL sends for a stored procedure. */
-static void query_pdo(php_jobq_queue *view, zval *sql, zval *params, zval *rows)
-{
-    zval statement, executed, mode, options;
-    array_init(&options);
-    /* A server-side prepared statement would take three round trips instead of one. */
-    if (strcmp(jobq_queue_driver(view->queue), "postgresql") == 0) {
-        add_index_bool(&options, PDO_PGSQL_ATTR_DISABLE_PREPARES, true);
-    }
-    ZVAL_UNDEF(&statement);
-    ZVAL_UNDEF(&executed);
-    ZVAL_LONG(&mode, PDO_FETCH_NUM);
-    if (call_pdo(&view->connection, "prepare", sql, &options, &statement) &&
-        Z_TYPE(statement) == IS_OBJECT &&
-        call_pdo(&statement, "execute", params, NULL, &executed)) {
-        call_pdo(&statement, "fetchall", &mode, NULL, rows);
-    }
-    zval_ptr_dtor(&options);
-    zval_ptr_dtor(&executed);
-    zval_ptr_dtor(&statement);
-}
+#include "classes/pdo.h"
 
 static void add_row(jobq_rows *out, HashTable *row)
 {
@@ -106,8 +59,9 @@ static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_ro
     ZVAL_UNDEF(&rows);
 
     view->is_executing = true;
-    if (is_pdo(&view->connection)) {
-        query_pdo(view, &arguments[SQL], &arguments[PARAMS], &rows);
+    if (php_jobq_is_pdo(&view->connection)) {
+        php_jobq_pdo_query(&view->connection, view->queue, &arguments[SQL], &arguments[PARAMS],
+                           &rows);
     } else {
         php_jobq_call(&view->connection, ARGUMENT_COUNT, arguments, &rows);
     }
@@ -151,23 +105,6 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     return ok;
 }
 
-/* Throws if the PDO is for another kind of database, where the library's statements would fail. */
-static void check_pdo_driver(zval *pdo, const jobq_queue *queue)
-{
-    const char *driver = jobq_queue_driver(queue);
-    const char *expected = strcmp(driver, "postgresql") == 0 ? "pgsql" : driver;
-    zval attribute, name;
-    ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
-    ZVAL_UNDEF(&name);
-    if (call_pdo(pdo, "getattribute", &attribute, NULL, &name) && Z_TYPE(name) == IS_STRING &&
-        strcmp(Z_STRVAL(name), expected) != 0) {
-        zend_value_error("using(): expected a connection to the store's database, %s, got a %s "
-                         "connection",
-                         jobq_queue_dsn(queue), Z_STRVAL(name));
-    }
-    zval_ptr_dtor(&name);
-}
-
 /* Numbers the connections given to using(), so that the library need not check again that a known
  * one leads to the store's database. The number stays the same while using() gets the same object,
  * and 0 means unknown. PHP reuses an object's address, so objects are compared by their
@@ -193,55 +130,19 @@ static uint64_t assign_connection_id(php_jobq_queue *parent, zval *connection)
  * exception. */
 bool php_jobq_view_sync_transaction(php_jobq_queue *view)
 {
-    zval *pdo = &view->connection, attribute, is_open, autocommits;
+    zval is_open;
     ZVAL_TRUE(&is_open);
-    ZVAL_TRUE(&autocommits);
-    ZVAL_LONG(&attribute, PDO_ATTR_AUTOCOMMIT);
     view->is_executing = true;
     if (!Z_ISUNDEF(view->in_transaction)) {
         php_jobq_call(&view->in_transaction, 0, NULL, &is_open);
-    } else if (is_pdo(pdo)) {
-        zend_call_method_with_0_params(Z_OBJ_P(pdo), Z_OBJCE_P(pdo), NULL, "intransaction",
-                                       &is_open);
-        /* Only this driver can turn autocommit off. Any statement then begins a transaction. */
-        if (!EG(exception) && strcmp(jobq_queue_driver(view->queue), "mysql") == 0) {
-            zend_call_method_with_1_params(Z_OBJ_P(pdo), Z_OBJCE_P(pdo), NULL, "getattribute",
-                                           &autocommits, &attribute);
-        }
+    } else if (php_jobq_is_pdo(&view->connection)) {
+        ZVAL_BOOL(&is_open, php_jobq_pdo_in_transaction(&view->connection, view->queue));
     }
 
     view->is_executing = false;
-    jobq_view_set_in_transaction(view->queue,
-                                 Z_TYPE(is_open) != IS_FALSE || !zend_is_true(&autocommits));
-    zval_ptr_dtor(&autocommits);
+    jobq_view_set_in_transaction(view->queue, Z_TYPE(is_open) != IS_FALSE);
     zval_ptr_dtor(&is_open);
     return !EG(exception);
-}
-
-/* Replaces a view's push methods in an application's tests. The memory store runs no SQL, so
- * Testing\MemoryTransactions imitates transactions. This forwards the running method's call to that
- * helper's push($method, $arguments, $connection[, $inTransaction]). */
-void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
-{
-    php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
-    HashTable *named = php_jobq_named_arguments(execute_data);
-    zval method, call[4];
-    ZVAL_STRING(&method, "push");
-    ZVAL_STR(&call[0], EX(func)->common.function_name);
-    array_init(&call[1]);
-    for (uint32_t i = 1; i <= ZEND_NUM_ARGS(); i++) {
-        php_jobq_append(&call[1], ZEND_CALL_ARG(execute_data, i));
-    }
-    if (named) {
-        zend_hash_copy(Z_ARRVAL(call[1]), named, zval_add_ref);
-    }
-
-    ZVAL_COPY_VALUE(&call[2], &view->connection);
-    ZVAL_COPY_VALUE(&call[3], &view->in_transaction);
-    call_user_function(NULL, &JQG(test_transactions), &method, return_value,
-                       Z_ISUNDEF(view->in_transaction) ? 3 : 4, call);
-    zval_ptr_dtor(&call[1]);
-    zval_ptr_dtor(&method);
 }
 
 ZEND_METHOD(JobQueue_Queue, using)
@@ -255,7 +156,7 @@ ZEND_METHOD(JobQueue_Queue, using)
         Z_PARAM_FUNC_OR_NULL(in_transaction, unused)
     ZEND_PARSE_PARAMETERS_END();
 
-    if (!is_pdo(connection) && !zend_is_callable(connection, 0, NULL)) {
+    if (!php_jobq_is_pdo(connection) && !zend_is_callable(connection, 0, NULL)) {
         zend_argument_type_error(1, "must be of type PDO|callable, %s given",
                                  zend_zval_type_name(connection));
         RETURN_THROWS();
@@ -265,8 +166,8 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (!parent) {
         RETURN_THROWS();
     }
-    /* The memory store cannot join a transaction, so it needs a view only if the test helper is
-     * active. Such a view just holds the arguments for that helper. */
+    /* The memory store cannot join a transaction, so it needs a view only in tests that imitate
+     * transactions. Such a view just holds the arguments for queue_testing.c. */
     const bool in_memory = strcmp(jobq_queue_driver(parent->queue), "memory") == 0;
     if (in_memory && Z_TYPE(JQG(test_transactions)) != IS_OBJECT) {
         RETURN_OBJ_COPY(&parent->std);
@@ -288,8 +189,8 @@ ZEND_METHOD(JobQueue_Queue, using)
         jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
                       assign_connection_id(parent, connection), &view->queue) < 0) {
         php_jobq_throw_last();
-    } else if (is_pdo(connection)) {
-        check_pdo_driver(connection, parent->queue);
+    } else if (php_jobq_is_pdo(connection)) {
+        php_jobq_pdo_check_driver(connection, parent->queue);
     }
 }
 

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A call of an administrative PHP method, such as $queue->pause('mail'), in the form that
+ * jobq_operation_run() takes.
+ */
+#ifndef PHP_JOBQ_CLASSES_ADMIN_CALL_H
+#define PHP_JOBQ_CLASSES_ADMIN_CALL_H
+
+#include "php_jobqueue.h"
+
+typedef struct {
+    const jobq_operation *operation;
+    jobq_queue *queue;
+    jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
+    php_jobq_names ids; /* owned */
+    jobq_conf *options; /* owned */
+} php_jobq_admin_call;
+
+/* Fills `call` from the running method's name and arguments, or throws. */
+zend_result php_jobq_admin_call_read(php_jobq_admin_call *call, zend_execute_data *execute_data);
+
+/* Frees what `call` owns. This is also necessary if reading it has failed. */
+void php_jobq_admin_call_free(php_jobq_admin_call *call);
+
+#endif
