@@ -13,7 +13,7 @@
  * The pipeline holds, as far as they are needed:
  *
  * 1. settle.lua for each queue that has outcomes (settle.c)
- * 2. set_running.lua, which stores the jobs that the worker has started (lease.c)
+ * 2. set_running.lua, which stores the jobs that the worker has started (running_list.c)
  * 3. a GET that tells whether there are new pauses, restarts or cancel requests
  * 4. reserve.lua, for all jobs that take precedence over those of step 5 (reserve.c)
  * 5. the direct read

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What exchange.c needs from settle.c, reserve.c and lease.c. An "exchange" is a worker's main
+ * What exchange.c needs from the other files of the driver. An "exchange" is a worker's main
  * store call: it settles finished jobs (records their outcomes) and reserves new ones.
  *
  * Ready jobs are in Redis streams, several per queue because of priorities. The script reserve.lua
@@ -77,7 +77,7 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 /* Sets the result JOBQ_ELEASE for each job that the worker no longer held. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
-/* ---- lease.c: what is needed to recover a dead worker's jobs --------------------------------- */
+/* ---- running_list.c, lease.c: what is needed to recover a dead worker's jobs ----------------- */
 
 /* Pipelines one script per queue to store which jobs are running, and returns the number of
  * scripts. *covers_all_out is false if no job is running, or if the queue of one is unknown. */
@@ -98,6 +98,9 @@ void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms
 /* These add the jobs in the replies of reserve.lua and of the direct read to exchange->out. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply);
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply);
+
+/* ---- requeue.c: giving jobs back ------------------------------------------------------------- */
+
 /* Makes the entries in fetch->surplus ready again. */
 int jobq__redis_requeue_surplus(rds_fetch *fetch);
 /* After a failure, makes the jobs that this exchange reserved ready again, and removes them from

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a queue's journal, a log of job events. Workers read it (kv.c) to apply
+ * Encodes and decodes a queue's journal, a log of job events. Workers read it to apply
  * concurrency and rate limits and to advance batches and chains, and then delete what they have
  * processed. scripts/includes/journal.lua writes it. It has two parts:
  *
@@ -140,4 +140,16 @@ void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *com
         jobq__redis_add_slice(conn, commit->arrivals[i].group);
         jobq__redis_add_int(conn, commit->arrivals[i].count);
     }
+}
+
+/* Reads from a reply when a worker must next process the queue's journal, and until when the queue
+ * is locked for that. */
+jobq_queue_status jobq__redis_next_status(rds_iter *iter)
+{
+    jobq_queue_status status = {.reported = true};
+
+    status.flags = (uint8_t)jobq__redis_next_int(iter);
+    status.due_at_ms = jobq__redis_next_int(iter);
+    status.claimed_until_ms = jobq__redis_next_int(iter);
+    return status;
 }

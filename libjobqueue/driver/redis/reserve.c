@@ -10,7 +10,7 @@
  * XREADGROUP, the "direct read".
  *
  * The direct read is sent before the script's result is known, so it can return a "surplus" of
- * jobs, which are made ready again (requeued). There are two causes:
+ * jobs, which are made ready again (requeue.c). There are two causes:
  *
  * - The worker wants 10 jobs, the script returns 4, and the direct read another 10.
  * - The worker has no lease in the stream's queue. A dead worker's jobs are recovered ("rescued")
@@ -239,81 +239,4 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
     for (size_t i = 0; i < entries->count && rc == 0; i++)
         rc = read_direct_entry(fetch, entries->item[i]);
     return rc;
-}
-
-/* ---- requeuing the surplus ------------------------------------------------------------------- */
-
-/* XREADGROUP delivers an entry only once. To make it ready again, XCLAIM moves it to a
- * pseudo-consumer, a holding list that reserve.lua reads before new entries: "rescued" if the job
- * was recovered from an expired lease, and otherwise "requeued". RETRYCOUNT takes back this
- * delivery, so the next one gets the same delivery count and lease token. That is safe because this
- * token was never given to a worker. */
-static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
-{
-    rds_conn *conn = &store->conn;
-
-    jobq__redis_begin_command(conn, "XCLAIM", /* arguments */ 8);
-    jobq__redis_add_stream_key(store, queue, token->stream);
-    jobq__redis_add_string(conn, "workers"); /* the consumer group */
-    jobq__redis_add_string(conn, token->flags & RDS_RESCUED ? "rescued" : "requeued");
-    jobq__redis_add_string(conn, "0"); /* minimum idle time */
-    jobq__redis_add_entry_id(conn, token->entry);
-    jobq__redis_add_string(conn, "RETRYCOUNT");
-    jobq__redis_add_int(conn, token->deliveries - 1);
-    jobq__redis_add_string(conn, "JUSTID");
-}
-
-/* Sends the n pipelined XCLAIM commands. After an error, the jobs stay reserved until the worker
- * compares its jobs with the store's list, or until its lease expires. */
-static int send_requeues(rds_store *store, size_t n)
-{
-    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);
-
-    if (replies)
-        return jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
-    jobq__redis_disconnect(store);
-    return jobq__error_nomem();
-}
-
-int jobq__redis_requeue_surplus(rds_fetch *fetch)
-{
-    const size_t n = fetch->surplus_count;
-
-    for (size_t i = 0; i < n; i++)
-        add_requeue(fetch->store, fetch->exchange->queues[fetch->store->direct.queue],
-                    &fetch->surplus[i]);
-    fetch->surplus_count = 0;
-    return n ? send_requeues(fetch->store, n) : 0;
-}
-
-/* Undoes a failed fetch: requeues its jobs if still connected, and removes them from the batch. The
- * fields *_before describe the batch as it was before the fetch. The current error is preserved. */
-void jobq__redis_requeue_all(rds_fetch *fetch)
-{
-    jobq_batch *out = fetch->exchange->out;
-    struct jobq_error cause;
-    size_t n = 0;
-
-    if (!out)
-        return;
-    for (jobq_record *record = fetch->last_before ? fetch->last_before->next : out->first; record;
-         record = record->next) {
-        rds_token token = jobq__redis_token_parts(record->token);
-
-        /* A record that could not be decoded has no token yet. */
-        if (token.deliveries && jobq__redis_is_connected(fetch->store)) {
-            add_requeue(fetch->store, record->queue, &token);
-            n++;
-        }
-    }
-    jobq__error_save(&cause);
-    if (n)
-        send_requeues(fetch->store, n);
-    jobq__error_restore(&cause);
-
-    out->first = fetch->first_before;
-    out->last = fetch->last_before;
-    out->count = fetch->count_before;
-    if (out->last)
-        out->last->next = NULL;
 }

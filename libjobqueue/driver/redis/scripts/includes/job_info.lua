@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Describes a job for listings and lookups, as a list of 22 fields that list.c decodes.
+-- Describes a job for listings and lookups, as a list of 22 fields that job_info.c decodes.
 --
 -- A job is stored in one of two ways, and each has a function that returns the same fields:
 --

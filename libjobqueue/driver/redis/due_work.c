@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Does the work that has become due in a list of queues, as part of periodic maintenance:
+ *
+ * 1. A survey (find_due_work.lua) asks which of the queues have work.
+ * 2. promote.lua promotes (makes ready) the delayed jobs that are due, and purges expired jobs.
+ * 3. rescue.lua rescues (makes ready again) the jobs of workers whose lease has expired, because
+ *    their heartbeats have stopped.
+ * 4. If there was work, a second survey asks when there will be more.
+ *
+ * A script blocks Redis while it runs, so the jobs are handled in steps of limited size.
+ */
+#include "driver/redis/due_work.h"
+#include "driver/redis/redis.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+enum { JOBS_PER_STEP = 1000 };
+
+typedef struct {
+    jobq_slice queue;
+    bool needs_promote_or_purge; /* a job's delay or retention has ended */
+    rds_names expired;           /* workers whose lease has expired */
+} queue_work;
+
+/* What survey_queues() has learned about a list of queues. The arrays are in the store's arena. */
+typedef struct {
+    jobq_maintenance *params;
+    queue_work *queues; /* only the queues that have work now */
+    size_t count;
+    int64_t *next_ms; /* for every queue of the list: when it next has work, 0 = never */
+    size_t next_count;
+    int64_t next_work_in_ms; /* time until any of the queues has work; -1 = never */
+    bool clock_read;         /* params->now_ms has been set from a reply */
+} work_survey;
+
+/* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. No job is
+ * rescued just after an outage, when its worker may not have reconnected yet: `allow_rescue` is
+ * false after this worker's own outage, and `started_at_ms` tells the script when Redis started. */
+static void add_survey_script(const rds_visit *visit)
+{
+    const work_survey *survey = visit->context;
+
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, /* argc */ 3);
+    jobq__redis_add_int(&visit->store->conn, (int64_t)visit->count);
+    jobq__redis_add_int(&visit->store->conn, survey->params->allow_rescue);
+    jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
+}
+
+/* Lowers survey->next_work_in_ms to the time until `next_ms` (0 = never). It is kept as a
+ * duration, because the nodes of a Cluster have different clocks. */
+static void keep_earliest_work_time(work_survey *survey, int64_t now_ms, int64_t next_ms)
+{
+    int64_t remaining = next_ms > now_ms ? next_ms - now_ms : 0;
+
+    if (next_ms > 0 && (survey->next_work_in_ms < 0 || remaining < survey->next_work_in_ms))
+        survey->next_work_in_ms = remaining;
+}
+
+/* Reads the reply of find_due_work.lua: two times, and then three values for each queue. */
+static int read_survey(const rds_visit *visit, const rds_reply *reply)
+{
+    enum { LEADING_TIMES = 2 };
+    enum { NEEDS_PROMOTE_OR_PURGE, EXPIRED_WORKERS, NEXT_WORK_AT, VALUES_PER_QUEUE };
+    work_survey *survey = visit->context;
+    rds_iter iter = {reply, 0};
+    int64_t now_ms, earliest_work_ms;
+    int rc = 0;
+
+    if (reply->count != LEADING_TIMES + VALUES_PER_QUEUE * visit->count)
+        return jobq__redis_protocol_error(visit->store);
+
+    now_ms = jobq__redis_next_bounded(&iter);
+    earliest_work_ms = jobq__redis_next_bounded(&iter);
+    if (!survey->clock_read)
+        survey->params->now_ms = now_ms;
+    survey->clock_read = true;
+    keep_earliest_work_time(survey, now_ms, earliest_work_ms);
+
+    for (size_t i = 0; i < visit->count && rc == 0; i++) {
+        rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
+        const rds_reply *expired = fields[EXPIRED_WORKERS];
+        queue_work *work = &survey->queues[survey->count];
+
+        work->needs_promote_or_purge = fields[NEEDS_PROMOTE_OR_PURGE]->integer != 0;
+        work->queue = visit->queues[i];
+        survey->next_ms[survey->next_count++] = fields[NEXT_WORK_AT]->integer;
+        rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
+        if (work->needs_promote_or_purge || expired->count > 0)
+            survey->count++;
+    }
+    return rc;
+}
+
+static int survey_queues(rds_store *store, const rds_names *queues, work_survey *survey)
+{
+    static const rds_visitor visitor = {.add_script = add_survey_script,
+                                        .read = read_survey,
+                                        .multi_queue = true,
+                                        .idempotency = RDS_IDEMPOTENT};
+
+    survey->count = survey->next_count = 0;
+    survey->next_work_in_ms = -1;
+    survey->clock_read = false;
+    survey->queues = RDS_NEW_ARRAY(store, queue_work, queues->count);
+    survey->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
+    if (!survey->queues || !survey->next_ms)
+        return jobq__error_nomem();
+    return jobq__redis_visit_queues(store, &visitor, queues, survey);
+}
+
+static size_t step_limit(const jobq_maintenance *params)
+{
+    size_t remaining = params->limit - params->handled;
+
+    return remaining < JOBS_PER_STEP ? remaining : JOBS_PER_STEP;
+}
+
+/* Sends the pipelined script, and sets *done to the number of jobs that it handled. Fewer jobs than
+ * requested mean that none are left. */
+static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
+{
+    rds_reply *reply;
+    int rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
+
+    if (rc < 0)
+        return rc;
+    *done = reply->integer > 0 ? (size_t)reply->integer : 0;
+    params->handled += *done;
+    return 0;
+}
+
+static int promote_and_purge(rds_store *store, jobq_maintenance *params, jobq_slice queue)
+{
+    size_t done = 0, requested = 0;
+    int rc = 0;
+
+    while (rc == 0 && done >= requested && params->handled < params->limit) {
+        requested = step_limit(params);
+        jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, /* argc */ 1);
+        jobq__redis_add_int(&store->conn, (int64_t)requested);
+        rc = run_step(store, params, &done);
+    }
+    return rc;
+}
+
+/* Adds the history entry that a job gets if its rescue counts as a crash, or an empty argument if
+ * no entry is wanted. The entry is already encoded, except for the worker's id in its middle. */
+static void add_crash_history(rds_store *store, const jobq_maintenance *params, jobq_slice worker)
+{
+    jobq__buf *out = jobq__redis_scratch(store);
+
+    if (params->crash_entry_head.p) {
+        jobq__buf_add(out, params->crash_entry_head.p, params->crash_entry_head.n);
+        jobq__buf_addc(out, (char)worker.n);
+        jobq__buf_add(out, worker.p, worker.n);
+        jobq__buf_add(out, params->crash_entry_tail.p, params->crash_entry_tail.n);
+    }
+    jobq__redis_add_buf(&store->conn, out);
+}
+
+/* Makes the jobs of an expired worker ready again. A job that was running is charged with a crash.
+ * A job that was not reported as running is charged with a "stall" instead. If stalls_per_crash is
+ * 3, for example, its third stall in a row counts as a crash. */
+static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
+                       jobq_slice worker)
+{
+    size_t done = 0, requested = 0;
+    int rc = 0;
+
+    while (rc == 0 && done >= requested && params->handled < params->limit) {
+        requested = step_limit(params);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, /* argc */ 5);
+        jobq__redis_add_slice(&store->conn, worker);
+        jobq__redis_add_int(&store->conn, (int64_t)requested);
+        jobq__redis_add_int(&store->conn, params->stalls_per_crash);
+        jobq__redis_add_int(&store->conn, store->started_at_ms);
+        add_crash_history(store, params, worker);
+        rc = run_step(store, params, &done);
+    }
+    return rc;
+}
+
+static int run_found_work(rds_store *store, jobq_maintenance *params, const work_survey *survey)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < survey->count && rc == 0; i++)
+        if (survey->queues[i].needs_promote_or_purge)
+            rc = promote_and_purge(store, params, survey->queues[i].queue);
+    for (size_t i = 0; i < survey->count && rc == 0; i++)
+        for (size_t k = 0; k < survey->queues[i].expired.count && rc == 0; k++)
+            rc = rescue_jobs(store, params, survey->queues[i].queue,
+                             survey->queues[i].expired.names[k]);
+    return rc;
+}
+
+int jobq__redis_run_due_work(rds_store *store, const rds_names *queues, jobq_maintenance *params,
+                             const int64_t **next_ms_out)
+{
+    work_survey survey = {.params = params};
+    int rc = survey_queues(store, queues, &survey);
+
+    if (rc == 0 && survey.count > 0) {
+        rc = run_found_work(store, params, &survey);
+        rc = rc ? rc : survey_queues(store, queues, &survey);
+    }
+    if (rc == 0 && survey.next_work_in_ms >= 0)
+        params->next_due_ms =
+            jobq__earliest(params->next_due_ms, params->now_ms + survey.next_work_in_ms);
+    if (next_ms_out)
+        *next_ms_out = survey.next_ms;
+    return rc;
+}

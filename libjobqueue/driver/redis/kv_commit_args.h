@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the script call that kv_commit.c sends.
+ */
+#ifndef JOBQ_DRIVER_REDIS_KV_COMMIT_ARGS_H
+#define JOBQ_DRIVER_REDIS_KV_COMMIT_ARGS_H
+
+#include "driver/redis/store.h"
+
+/* Pipelines kv_commit.lua. `registered` says that the caller has just added the queue to the list
+ * of all queues, which the script cannot do on a Cluster. */
+void jobq__redis_add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered);
+
+#endif

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Helpers for the operations on a worker's leases. A lease is the time for which a worker may keep
+ * the jobs that it has reserved from a queue without a heartbeat.
+ */
+#ifndef JOBQ_DRIVER_REDIS_LEASE_H
+#define JOBQ_DRIVER_REDIS_LEASE_H
+
+#include "driver/redis/store.h"
+
+/* Pipelines a command on one of the worker's keys, such as `DEL {prefix}:worker:ID` for the suffix
+ * ":worker:". The key is the first of `argc` arguments, and the caller adds the others. */
+void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
+                                    jobq_slice worker, size_t argc);
+/* Reads from Redis in which queues the worker may have a lease, and adds them to
+ * store->local.queues. Returns 0 or an error. */
+int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker);
+/* Appends the tokens of the jobs of `queue` to store->scratch, as text (running_list.c). */
+void jobq__redis_append_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
+                               jobq_slice queue);
+
+#endif

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts the two identifiers of a reserved job.
+ *
+ * A job is an entry of a Redis stream, to which Redis gives an entry id. A lease token identifies
+ * one delivery of that entry: the worker receives it with the job, and presents it with the job's
+ * outcome.
+ */
+#include "driver/redis/redis.h"
+
+static bool read_entry_number(const char **p, const char *end, uint64_t *out)
+{
+    const char *start = *p;
+
+    *out = 0;
+    for (; *p < end && **p >= '0' && **p <= '9'; (*p)++)
+        *out = *out * 10 + (uint64_t)(**p - '0');
+    return *p > start;
+}
+
+/* Parses a stream entry id, "milliseconds-sequence". Returns false if it is invalid. */
+bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
+{
+    const char *p = id.p, *end = p ? p + id.n : p;
+
+    if (!p || !read_entry_number(&p, end, &out->ms) || p == end || *p++ != '-')
+        return false;
+    return read_entry_number(&p, end, &out->seq);
+}
+
+/* Adds "milliseconds-sequence" to the current command. The text is built from its end. */
+void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
+{
+    char id[48];
+    char *end = id + sizeof(id), *start = jobq__redis_format_backwards(end, entry.seq);
+
+    *--start = '-';
+    start = jobq__redis_format_backwards(start, entry.ms);
+    jobq__redis_add_arg(conn, start, (size_t)(end - start));
+}
+
+/* Packs a token into three words. From high to low bits:
+ *
+ *   word 0  stream number (8), flags (8), time of the entry id (48)
+ *   word 1  sequence number of the entry id (64)
+ *   word 2  delivery count (32), hash of the queue name (32)
+ *
+ * The flags let settle.c choose how to record the outcome without reading the job again. */
+jobq_lease_token jobq__redis_token(const rds_token *parts)
+{
+    jobq_lease_token token = {{(parts->entry.ms & 0xffffffffffffu) | (uint64_t)parts->flags << 48 |
+                                   (uint64_t)parts->stream << 56,
+                               parts->entry.seq,
+                               (uint64_t)parts->deliveries << 32 | parts->queue_hash}};
+
+    return token;
+}
+
+rds_token jobq__redis_token_parts(jobq_lease_token token)
+{
+    rds_token parts = {.entry = {token.word[0] & 0xffffffffffffu, token.word[1]},
+                       .deliveries = (uint32_t)(token.word[2] >> 32),
+                       .queue_hash = (uint32_t)token.word[2],
+                       .stream = (uint8_t)(token.word[0] >> 56),
+                       .flags = (uint8_t)(token.word[0] >> 48)};
+
+    return parts;
+}
+
+/* Whether the token could have been issued for a job in this queue. */
+bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
+{
+    return token->stream < RDS_STREAMS && token->deliveries > 0 &&
+           token->queue_hash == jobq__redis_queue_hash(queue);
+}
