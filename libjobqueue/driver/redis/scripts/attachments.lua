@@ -25,12 +25,10 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/delete_job"
 --- @include "includes/job"
 --- @include "includes/locate"
---- @include "includes/metadata"
 --- @include "includes/records"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 --- @include "includes/streams"
 
 local FIRST_WRITE = 9

@@ -28,6 +28,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/bulk_delete"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
@@ -37,8 +38,9 @@
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/records"
---- @include "includes/store_job"
+--- @include "includes/store_record"
 --- @include "includes/streams"
+--- @include "includes/unique_key"
 
 local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 local history_entry, deletes = ARGV[3], ARGV[4] == '1'

@@ -27,6 +27,7 @@
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
+--- @include "includes/entry_record"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"
@@ -35,56 +36,20 @@
 --- @include "includes/records"
 --- @include "includes/retrying"
 --- @include "includes/routes"
---- @include "includes/store_job"
---- @include "includes/streams"
+--- @include "includes/store_ready"
+--- @include "includes/store_record"
 
 local source, target, moves_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
 local DEFAULT_GROUP = '\1' -- a queue with limits gives this group to jobs that have none
 
--- ---- reading and checking a job -----------------------------------------------------------------
-
--- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
--- ("stream number:entry id") and `progress`. Returns nil if the job is reserved or gone.
-local function read_ready(id, location)
-    local stream_number, entry_id = split_location(location)
-    local job, entry_meta = read_entry(source .. ':p' .. stream_number, entry_id)
-    local consumer, delivery_count = read_pending(source .. ':p' .. stream_number, entry_id)
-    if not job or worker_of(consumer) then
-        return nil
-    end
-
-    -- A stream entry cannot be changed. What has happened to the job since it entered the stream is
-    -- therefore in other keys: its progress, a cancel request, and its crash counters if it was
-    -- "rescued" from a worker that died. Merge these into the record, so that they move too.
-    local stored_meta = redelivery_meta(source, stream_number, entry_id, job, entry_meta)
-    local meta = decode_meta(stored_meta, entry_id, delivery_count)
-    local rescue_counters = call('HGET', source .. ':rescued', location)
-    local progress = call('HGET', source .. ':delivery', PROGRESS_PREFIX .. location)
-    if rescue_counters then
-        merge_rescue_counters(meta, rescue_counters)
-    end
-
-    -- These flags tell later readers to look in the hash :detail, where move_data puts the
-    -- progress, and to look for attachments.
-    meta.has_detail = meta.has_detail or progress
-    meta.has_attachments = meta.fence > 0 and job_has_attachments(source, id)
-    local merged_meta = encode_meta(meta, cancel_request(source, location, stored_meta))
-    return {
-        state = JOBQ_READY, location = location,
-        priority = stream_number % RDS_PRIORITIES, -- each priority has two streams
-        job = job,
-        -- Keep the "admission" flags, which say how the job counts against the source's limits.
-        meta = with_admission(merged_meta, admission_of(stored_meta)), progress = progress,
-    }
-end
-
 -- Returns the record of a job in the source, or a false value unless it is in the requested state.
+-- The record of a ready job also has its `location` in the stream, and its `progress`.
 local function read_job(id)
     local location = locate(source, id)
     if moves_dead then
         return read_dead_record(source, id)
     elseif location ~= IN_RECORDS then -- it is in a stream, or does not exist (nil)
-        return location and read_ready(id, location)
+        return location and read_entry_as_record(source, id, location)
     end
     local record = read_record(source, id)
     return is_waiting(record) and record
@@ -103,8 +68,6 @@ local function check_unique_key(id, job)
     end
     return 0, is_owner and key
 end
-
--- ---- moving a job -------------------------------------------------------------------------------
 
 -- Moves a field between the queues' hashes with the suffix `hash`. Returns its value, or false.
 local function move_field(hash, field)

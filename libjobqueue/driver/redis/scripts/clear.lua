@@ -24,6 +24,7 @@
 --- @include "includes/notify"
 --- @include "includes/records"
 --- @include "includes/streams"
+--- @include "includes/unique_key"
 
 local MAX_BYTES, PAGE_SIZE = 16777216, 50
 local queue, limit = KEYS[1], tonumber(ARGV[1])

@@ -30,7 +30,7 @@
 --                - messages to append to the journal for a later round
 --                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
 --                - jobs to admit: group, number of jobs, how they count against the limits
---                  (JOBQ_ADMISSION_*), and 8 opaque bytes (`mark` in admit())
+--                  (JOBQ_ADMISSION_*), and 8 opaque bytes (includes/admit.lua)
 --              The remaining arguments move waiting jobs between groups (includes/moves.lua).
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
@@ -40,18 +40,14 @@
 --   - the queue's flags, when the next round is due (0: never), and when the claim ends (0: none)
 --   - a flat list of the rejected pushes: index (from 0), RDS_PUSH_*, owner of the unique key or ''
 
+--- @include "includes/admit"
 --- @include "includes/base"
---- @include "includes/blocked"
+--- @include "includes/commit_pushes"
 --- @include "includes/journal"
---- @include "includes/metadata"
 --- @include "includes/moves"
 --- @include "includes/notify"
---- @include "includes/push_item"
 --- @include "includes/queue_status"
---- @include "includes/records"
---- @include "includes/routes"
---- @include "includes/store_job"
---- @include "includes/streams"
+--- @include "includes/store_ready"
 
 -- ---- arguments ----------------------------------------------------------------------------------
 
@@ -73,57 +69,7 @@ end
 
 local writes, deletions, old_entries, arrivals = next_list(), next_list(), next_list(), next_list()
 local messages, pushes, admissions = next_list(), next_list(), next_list()
-
-local new_jobs = {}
-for arg = pushes.first, pushes.last, RDS_ITEM_ARGS + 1 do
-    local item = read_item(arg)
-    item.ignores_capacity = ARGV[arg + RDS_ITEM_ARGS] == '1'
-    new_jobs[#new_jobs + 1] = item
-end
-
--- ---- checks -------------------------------------------------------------------------------------
-
--- Whether the queue's capacity allows all pushes. A push whose unique key is taken, also by an
--- earlier push of this commit, will be rejected and needs no room.
-local function pushes_fit()
-    local capacity = tonumber(call('GET', queue .. ':capacity')) or 0
-    local room, seen_keys = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
-    for _, item in ipairs(new_jobs) do
-        local key = item.unique_key
-        if not (key and (seen_keys[key] or call('HEXISTS', queue .. ':unique', key) == 1)) then
-            if room <= 0 and not item.ignores_capacity then
-                return false
-            end
-            room = room - 1
-            if key then
-                seen_keys[key] = true
-            end
-        end
-    end
-    return true
-end
-
-local current_token, old_wake_at = unpack(call('HMGET', state_key, 'claim', 'wake_at'))
-if has_claim and current_token ~= token then
-    return {now, RDS_COMMIT_CLAIM_LOST}
-elseif must_fit and not pushes_fit() then
-    return {now, RDS_COMMIT_DOES_NOT_FIT}
-end
-
--- A queue that gets its first data must be added to the store-wide list of queues. It is already in
--- that list if its key :priorities exists.
-local adds_data = not (is_empty(writes) and is_empty(messages) and is_empty(pushes) and
-    is_empty(admissions))
-local is_new_queue = adds_data and call('EXISTS', queue .. ':priorities') == 0
-if is_new_queue and IS_CLUSTER and not is_registered then
-    return nil
-end
-
-if helps_to_drain then
-    allow_writes_at_maxmemory(queue)
-else
-    fail_at_maxmemory(queue)
-end
+local new_jobs = read_commit_pushes(pushes.first, pushes.last)
 
 -- ---- functions that write -----------------------------------------------------------------------
 
@@ -161,63 +107,6 @@ local function subtract_arrivals()
     call_in_chunks('ZREM', queue .. ':arrivals', finished_groups)
 end
 
--- Stores a job if possible. Returns RDS_PUSH_* and, for a conflict, the id of the unique key's
--- owner.
-local function push_item(item)
-    local owner = item.unique_key and call('HGET', queue .. ':unique', item.unique_key)
-    if has_duplicate_id(item) then
-        return RDS_PUSH_ID_EXISTS
-    elseif owner then
-        return RDS_PUSH_CONFLICT, owner
-    elseif not ensure_stream_and_check_room(item) and not item.ignores_capacity then
-        return RDS_PUSH_QUEUE_FULL
-    end
-    store_item(item)
-    return RDS_PUSH_STORED
-end
-
--- An admitted job moves from the hash :jobs to a stream of ready jobs, and the hash :ids records
--- its new location. admit_job() collects the changes to both hashes in these lists, so that they
--- can be written in bulk after all admissions.
-local admitted_ids, ids_and_locations = {}, {}
-
-local function admit_job(id, record, admission)
-    -- Each priority has a second stream for admitted jobs, numbered from RDS_PRIORITIES.
-    local priority = RDS_PRIORITIES + record.priority
-    ensure_stream(queue, priority)
-    admitted_ids[#admitted_ids + 1] = id
-    local meta = with_admission(with_available_time(record.meta, now), admission)
-    append_pair(ids_and_locations, id, append_entry(queue, priority, record.job, 'm', meta))
-end
-
--- Makes the first `count` blocked jobs of a group ready. The sorted set :blocked indexes them. The
--- loop skips stale members of that index, whose jobs were deleted manually.
---
--- The coordinator may ask for 5 jobs when only 3 are left. It has then charged the limit for 2 jobs
--- too many, so a "shortfall" entry in the journal tells the next round to correct that. `mark` is
--- only copied into that entry.
-local function admit(group, count, admission, mark)
-    local from, to = group_bounds(group)
-    while count > 0 do
-        local members = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
-        local ids = {}
-        if #members == 0 then
-            return journal_shortfall(queue, group, admission, count, mark)
-        end
-        for i, member in ipairs(members) do
-            ids[i] = id_of_member(member)
-        end
-        call('ZREM', queue .. ':blocked', unpack(members))
-        for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(ids))) do
-            local record = encoded and decode_record(encoded)
-            if record and is_member_current(members[i], ids[i], record) then
-                admit_job(ids[i], record, admission)
-                count = count - 1
-            end
-        end
-    end
-end
-
 -- Releases the claim, and stores the time of the next round and the flags. Zeros are not stored, so
 -- that the hash :coordinator disappears if the queue does not need the coordinator.
 local function release_claim()
@@ -225,6 +114,30 @@ local function release_claim()
     if wake_at ~= '0' or flags ~= '0' then
         call('HSET', state_key, 'wake_at', wake_at, 'flags', flags)
     end
+end
+
+-- ---- checks -------------------------------------------------------------------------------------
+
+local current_token, old_wake_at = unpack(call('HMGET', state_key, 'claim', 'wake_at'))
+if has_claim and current_token ~= token then
+    return {now, RDS_COMMIT_CLAIM_LOST}
+elseif must_fit and not pushes_fit(queue, new_jobs) then
+    return {now, RDS_COMMIT_DOES_NOT_FIT}
+end
+
+-- A queue that gets its first data must be added to the store-wide list of queues. It is already in
+-- that list if its key :priorities exists.
+local adds_data = not (is_empty(writes) and is_empty(messages) and is_empty(pushes) and
+    is_empty(admissions))
+local is_new_queue = adds_data and call('EXISTS', queue .. ':priorities') == 0
+if is_new_queue and IS_CLUSTER and not is_registered then
+    return nil
+end
+
+if helps_to_drain then
+    allow_writes_at_maxmemory(queue)
+else
+    fail_at_maxmemory(queue)
 end
 
 -- ---- the commit ---------------------------------------------------------------------------------
@@ -244,23 +157,11 @@ for arg = messages.first, messages.last do
     journal_message(queue, ARGV[arg])
 end
 
-local rejected_pushes = {}
-for i, item in ipairs(new_jobs) do
-    local result, owner = push_item(item)
-    if result ~= RDS_PUSH_STORED then
-        append_all(rejected_pushes, {i - 1, result, owner or ''})
-    end
-end
-
+local rejected_pushes = store_commit_pushes(queue, new_jobs)
 if ARGV[next_arg] then -- arguments remain after the seven lists
     move_jobs(queue, next_arg, #ARGV)
 end
-for arg = admissions.first, admissions.last, 4 do
-    local group, count, admission, mark = unpack(ARGV, arg, arg + 3)
-    admit(group, tonumber(count), tonumber(admission), mark)
-end
-call_in_chunks('HDEL', queue .. ':jobs', admitted_ids)
-call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
+admit_jobs(queue, now, admissions.first, admissions.last)
 
 -- ---- waking a worker ----------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 
 local queue, limit, now = KEYS[1], tonumber(ARGV[1]), current_time()
 

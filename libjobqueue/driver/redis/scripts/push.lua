@@ -28,7 +28,7 @@
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/routes"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 --- @include "includes/streams"
 
 local FIRST_ID_ARG = 3

@@ -11,7 +11,7 @@
 
 --- @include "includes/base"
 --- @include "includes/journal"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 
 local queue, entry = KEYS[1], ARGV[1]
 

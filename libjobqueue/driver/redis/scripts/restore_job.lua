@@ -33,7 +33,8 @@
 --- @include "includes/records"
 --- @include "includes/retrying"
 --- @include "includes/routes"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
+--- @include "includes/store_record"
 --- @include "includes/streams"
 
 local FIRST_HISTORY_ARG = 15

@@ -12,7 +12,7 @@
 
 --- @include "includes/base"
 --- @include "includes/leases"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 --- @include "includes/streams"
 
 local queue, lease_ms, now = KEYS[1], ARGV[1], current_time()

@@ -54,7 +54,6 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/journal"
@@ -62,11 +61,12 @@
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/push_item"
---- @include "includes/records"
 --- @include "includes/retrying"
 --- @include "includes/routes"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
+--- @include "includes/store_record"
 --- @include "includes/streams"
+--- @include "includes/unique_key"
 
 -- ---- arguments, and reading the streams ---------------------------------------------------------
 

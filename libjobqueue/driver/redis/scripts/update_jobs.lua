@@ -31,6 +31,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/bulk_delete"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
@@ -38,7 +39,7 @@
 --- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/records"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
 --- @include "includes/streams"
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()

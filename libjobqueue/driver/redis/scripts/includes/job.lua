@@ -122,3 +122,28 @@ local function without_body(job)
     end
     return with_job_flag(job:sub(1, header_end), RDS_BODY, false)
 end
+
+-- Returns the job with another id, marked as custom so that it is checked for duplicates.
+local function with_id(job, id)
+    local format, flags, id_size = job:byte(1, 3)
+    flags = has_custom_id(job) and flags or flags + RDS_CUSTOM_ID
+    return string.char(format, flags, #id) .. job:sub(4, RDS_JOB_PREFIX_SIZE) .. id ..
+        job:sub(RDS_JOB_PREFIX_SIZE + id_size + 1)
+end
+
+-- Returns the encoded `job` with two settings of the job that it replaces: the deduplication window
+-- (how long the id stays in use after the job ends), and RDS_TRACKED (keep the result) if that was
+-- set. The window is the bytes between group_end and dedup_end, and may be absent.
+local function inherit_retention(old_job, job)
+    local _, _, _, old_group_end, old_dedup_end = field_ends(old_job)
+    if not old_dedup_end then -- the old job is malformed
+        return job
+    end
+    local _, _, _, group_end, dedup_end = field_ends(job)
+    local flags = with_flag(flags_of(job), RDS_DEDUP, old_dedup_end > old_group_end)
+    if has_flag(flags_of(old_job), RDS_TRACKED) then
+        flags = with_flag(flags, RDS_TRACKED, true)
+    end
+    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, group_end) ..
+        old_job:sub(old_group_end + 1, old_dedup_end) .. job:sub(dedup_end + 1)
+end

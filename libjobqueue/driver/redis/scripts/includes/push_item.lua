@@ -17,7 +17,8 @@
 --- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/routes"
---- @include "includes/store_job"
+--- @include "includes/store_ready"
+--- @include "includes/store_record"
 --- @include "includes/streams"
 
 -- Decodes the item that starts at ARGV[first_arg]. `unique_key` is false if it has none, and

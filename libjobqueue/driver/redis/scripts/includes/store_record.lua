@@ -1,0 +1,138 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Stores delayed, done and dead jobs, singly or in batches. `job` is what was pushed, and
+-- `encoded_meta` is what changes between attempts; both are binary strings. `queue` is the start of
+-- the names of these keys:
+--
+--   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
+--   :delayed           a sorted set of ids by due time
+--   :next_due          a copy of the earliest due time
+--   :dead, :cancelled  sorted sets of ids by time of death
+--   :done, :expiry     sorted sets of ids by time of deletion; :expiry also has dead jobs
+--   :retrying          a sorted set of the ids of jobs that are being retried after a failure
+--   :ids               a hash that locates the ready and reserved jobs, which are in streams
+
+--- @include "includes/base"
+--- @include "includes/notify"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/sorted_sets"
+
+-- Call this before adding a job to :delayed. If the job will be the first to come due, this moves
+-- :next_due and the queue's next maintenance to `due_at`, and makes an idle worker recompute how
+-- long it may sleep.
+local function announce_due_time(queue, due_at)
+    if due_at < (lowest_score(queue .. ':delayed') or NEVER) then
+        call('SET', queue .. ':next_due', due_at)
+        schedule_maintenance(queue, due_at)
+        reset_timer(queue)
+    end
+end
+
+-- Stores one record, without adding it to a sorted set.
+-- `...` are the arguments of encode_record(): metadata, priority, state, reason of death, time (of
+-- death or deletion) and job. The reason and the time are 0 where they do not apply.
+local function store_record(queue, id, ...)
+    call('HSET', queue .. ':jobs', id, encode_record(...))
+    call('HDEL', queue .. ':ids', id)
+end
+
+local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
+    store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, 0, job)
+    announce_due_time(queue, due_at)
+    call('ZADD', queue .. ':delayed', due_at, id)
+end
+
+-- A successor is a job that waits for a running job to release its unique key. It is stored as a
+-- delayed job that never becomes due, with the marker IS_SUCCESSOR in place of the record's time.
+local function store_successor(queue, id, priority, encoded_meta, job)
+    store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, IS_SUCCESSOR, job)
+    call('ZADD', queue .. ':delayed', NEVER, id)
+end
+
+-- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
+-- each key with one command. A job may be in a batch only once.
+local function new_record_batch()
+    return {
+        ids = {}, -- of all jobs
+        finished_ids = {}, -- of the done and dead jobs
+        fields = {}, -- the HSET arguments for :jobs
+        -- The ZADD arguments for the sorted sets of these names:
+        delayed = {}, done = {}, dead = {}, cancelled = {}, expiry = {},
+    }
+end
+
+-- `...` are as for store_record().
+local function add_record(batch, id, ...)
+    batch.ids[#batch.ids + 1] = id
+    append_pair(batch.fields, id, encode_record(...))
+end
+
+-- Appends a score (`time`) and an id to a list of ZADD arguments. The list also has named fields:
+--
+--   lowest                 the earliest time, or nil while the list is empty
+--   last_time, last_score  the previous time, as a number and as text; formatting is slow, and
+--                          consecutive jobs usually share a time
+local function add_member(zadd_args, time, id)
+    if time ~= zadd_args.last_time then
+        zadd_args.last_time, zadd_args.last_score = time, string.format('%.0f', time)
+        zadd_args.lowest = math.min(zadd_args.lowest or time, time)
+    end
+    append_pair(zadd_args, zadd_args.last_score, id)
+end
+
+local function add_delayed(batch, id, priority, encoded_meta, job, due_at)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DELAYED, 0, 0, job)
+    add_member(batch.delayed, due_at, id)
+end
+
+local function add_done(batch, id, priority, encoded_meta, job, expires_at)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DONE, 0, expires_at, job)
+    table.insert(batch.finished_ids, id)
+    add_member(batch.done, expires_at, id)
+    add_member(batch.expiry, expires_at, id)
+end
+
+-- A retention of 0 keeps the job until it is deleted.
+local function add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
+    table.insert(batch.finished_ids, id)
+    add_member(reason == JOBQ_REASON_CANCELLED and batch.cancelled or batch.dead, now, id)
+    if retention_ms > 0 then
+        add_member(batch.expiry, now + retention_ms, id)
+    end
+end
+
+-- Writes the records of a batch, and adds them to the sorted sets of their states.
+local function store_records(queue, batch)
+    call_in_chunks('HSET', queue .. ':jobs', batch.fields)
+    call_in_chunks('HDEL', queue .. ':ids', batch.ids) -- a record has no location in a stream
+
+    if batch.delayed.lowest then
+        announce_due_time(queue, batch.delayed.lowest)
+        call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
+    end
+
+    call_in_chunks('ZREM', queue .. ':retrying', batch.finished_ids)
+    for _, set_name in ipairs({'dead', 'cancelled'}) do
+        call_in_chunks('ZADD', queue .. ':' .. set_name, batch[set_name])
+        for i = 2, #batch[set_name], 2 do -- the list is score, id, score, id, ...
+            -- A route maps an id to its queue. A job that another program wrote into the stream has
+            -- no route yet, and an operator needs one to retry or delete the job by its id.
+            add_route(queue, batch[set_name][i])
+        end
+    end
+
+    if batch.expiry.lowest then
+        call_in_chunks('ZADD', queue .. ':done', batch.done)
+        call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)
+        schedule_maintenance(queue, batch.expiry.lowest) -- which deletes the expired jobs
+    end
+end
+
+-- Takes the arguments of add_dead().
+local function store_dead(queue, ...)
+    local batch = new_record_batch()
+    add_dead(batch, ...)
+    store_records(queue, batch)
+end

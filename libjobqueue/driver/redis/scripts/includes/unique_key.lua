@@ -1,0 +1,50 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Releases the unique key of a job that ends or is deleted. A unique key keeps duplicates of a job
+-- out of its queue.
+--
+-- The hash :unique has each key's owner. If a push wants to replace an owner that is running, the
+-- new job waits for the key, and is noted in the hash :successor. There are thus two cases:
+-- - The job is the successor. It only stops waiting.
+-- - The job is the owner. Its successor, if any, becomes the owner and runs at its own due time.
+--
+-- A successor is stored like a delayed job, as a "record" in the hash :jobs.
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/store_ready"
+--- @include "includes/store_record"
+
+-- Gives up the claim of the job `id` to a unique key, which may be nil.
+local function release_unique_key(queue, unique_key, id)
+    if not unique_key then
+        return
+    end
+    local successor = call('HGET', queue .. ':successor', unique_key)
+    local is_owner = call('HGET', queue .. ':unique', unique_key) == id
+    if is_owner then
+        call('HDEL', queue .. ':unique', unique_key)
+    end
+    if successor and (is_owner or successor == id) then
+        call('HDEL', queue .. ':successor', unique_key)
+    end
+
+    -- Pass the key on to the successor.
+    local record = is_owner and successor and read_record(queue, successor)
+    if not record then
+        return
+    end
+    local due_at = decode_meta(record.meta).available_at
+    call('HSET', queue .. ':unique', unique_key, successor)
+    if due_at > current_time() then
+        store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
+    else
+        delete_waiting_record(queue, successor, record)
+        -- store_ready_or_blocked() would also move other due jobs into the streams. That must not
+        -- happen here, because the caller may have read their records and be about to delete them.
+        record.id = successor
+        make_ready_or_block(queue, {record})
+    end
+end
