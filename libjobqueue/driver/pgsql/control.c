@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pauses queues, restarts workers, cancels jobs and clears queues. Each operation calls a stored
- * function in sql/functions/control.sql.
+ * function in sql/functions/control.sql, cancel.sql or clear.sql.
  *
  * If the connection fails before the reply, a write may or may not have been committed.
  * PG_REPORT_UNKNOWN reports that as JOBQ_EUNKNOWN, instead of as an error that invites a retry.

@@ -5,7 +5,7 @@
  * The journal is a table of events, such as "this job has ended". The coordinator, the code that
  * applies limits and advances chains and batches, reads the entries and deletes those that it has
  * processed. Entries that say "so many jobs have begun to wait for a limit" are called arrivals,
- * and are kept in a separate list. The SQL is in sql/functions/journal.sql.
+ * and are kept in a separate list. The SQL is in sql/functions/journal_read.sql.
  */
 #include "driver/pgsql/pgsql.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds a job by its id, and lists jobs by state (sql/functions/list.sql).
+ * Finds a job by its id, and lists jobs by state (sql/functions/job_info.sql and list.sql).
  */
 #include <jobqueue/inspect.h>
 

@@ -88,7 +88,7 @@ enum { PG_LIST_RETRYING = -1 };
  * and learns of job events from the table `journal`. The stored function kv_read() reads both, and
  * returns these columns. PART says what kind of row it is, and NUMBERS is an array of integers. */
 enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
-/* The values of the column PART. sql/functions/kv.sql describes the columns of each. */
+/* The values of the column PART. sql/functions/kv_read.sql describes the columns of each. */
 enum {
     PG_KV_SUMMARY, /* the first row: the time and the coordinator's status */
     PG_KV_KEY,     /* the value of a requested key */

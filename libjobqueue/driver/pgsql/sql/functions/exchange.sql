@@ -8,13 +8,12 @@
 -- whose lease expired.
 --
 -- Taking a job leaves a deleted row in the index until vacuum runs. To skip these rows, the worker
--- sends "marks", the positions at which its last scan ended (scan_start.c). If a job is requeued in
--- front of the marks, the queue's "epoch" is incremented. Marks from an older epoch are ignored,
--- and the queue is scanned from the start.
+-- sends "marks", the positions at which its last scan ended (scan_start.sql). They are valid only
+-- while a counter of the queue, its "epoch", is unchanged.
 --
 -- To save round trips, the reply also tells the worker when its other duties are due. One of them
 -- is a "round", which applies a queue's limits, fires its schedules and advances its chains and
--- batches (kv.sql).
+-- batches (coordinator.sql).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -46,9 +45,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     -- The six arrays after it have one element per outcome.
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
-    -- A "hook" is a new job that runs the `failed` callback of a job that has failed for good.
-    -- Each hook has four numbers (the position of that outcome, version, rank, due time) and six
-    -- strings (id, queue, name, unique key, header, body).
+    -- The internal jobs that run the `failed` callbacks of dead jobs. See push_failure_hooks().
     hook_numbers bigint[], hook_strings bytea[],
     -- For each queue: the epoch of its marks, a scan mode, and the marks. SCAN_FROM_MARKS forbids a
     -- second scan from the start. SCAN_CHECK_EMPTY first checks whether the queue has any job.
@@ -79,26 +76,32 @@ DECLARE
     worker record := @.find_worker(worker_id, now_ms);
     -- An unknown worker gets its key now, and its row in step 4 if it reserves anything.
     worker_key int := coalesce(worker.key, nextval('@.worker_key'));
-    settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     running_stored boolean := false;
+    returned_count bigint;
+
+    -- Settling (step 2).
+    settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     settled record;
     settled_seqs bigint[] := '{}';
     settled_nonces bigint[] := '{}';
-    fetched record;
+
+    -- The batch of reserved jobs (step 3), with the index in `queues` of each.
     reserved_seqs bigint[] := '{}';
     reserved_queues int[] := '{}';
     bytes_left bigint := nullif(max_bytes, 0);
     batch_is_full boolean := false;
-    i int;
-    from_start boolean;
-    scan_started timestamptz;
     -- Two parts of `summary`, described above.
     scans bigint[] := '{}';
     statuses bigint[] := '{}';
-    status record;
     -- When one of the reported queues next needs a round.
     round_at bigint;
-    returned_count bigint;
+
+    -- The queue that step 3 is scanning.
+    i int;
+    status record;
+    from_start boolean;
+    scan_started timestamptz;
+    fetched record;
 BEGIN
     -- 1. Record which jobs the worker has started.
     -- w.rescued means that its lease expired and its jobs were requeued. running_stored then stays

@@ -65,7 +65,7 @@ BEGIN
     END IF;
 
     -- Question 2. Jobs that leave a lane leave deleted rows at its start. To stay fast,
-    -- scan_blocked() skips a recorded run of such rows, a "gap" (gaps.sql).
+    -- scan_blocked() skips a recorded run of such rows, a "gap" (blocked_gaps.sql).
     --
     -- Suppose that a gap ends at 10:05, and a job available since 10:02 has just been blocked.
     -- Skipping the whole gap would miss that job. But whoever blocks a job also writes its lane and

@@ -76,7 +76,7 @@ SELECT encode(value, 'hex') FROM @.kv WHERE queue = :queue::text AND key = :key:
 -- name: tx_keys_add
 -- Inserts the keys of a new flow. The caller appends one tx_keys_add_row per key.
 --
--- Scans of `kv` skip ranges that are recorded as empty (../functions/gaps.sql), so an insert must
+-- Scans of `kv` skip ranges that are recorded as empty (key_gaps.sql), so an insert must
 -- normally update those records. This one need not, because they never cover a new flow's keys.
 INSERT INTO @.kv (queue, key, value) VALUES;
 

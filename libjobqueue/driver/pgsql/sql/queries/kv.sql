@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Calls of the stored functions in ../functions/kv.sql and lanes.sql, which describe their
--- parameters.
+-- Calls of the stored functions in ../functions/kv_read.sql, kv_commit.sql and lanes.sql, which
+-- describe their parameters.
 --
 -- The coordinator is the code that applies limits, fires schedules and advances flows
 -- (doc/internals/coordination.md). It reads its key-value state with kv_read, looks at waiting jobs

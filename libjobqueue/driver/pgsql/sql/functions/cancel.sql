@@ -1,0 +1,146 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Cancels jobs by id.
+--
+-- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
+-- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
+-- its worker's lease expired).
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
+
+-- A waiting job ends at once. It becomes dead, using these parameters:
+--   dead_reason, history_entry  see mark_cancelled()
+--   keeps_ms                    for each id, how long the dead job is retained
+--   hook_numbers, hook_strings  encode the internal jobs that run the `failed` callbacks
+--   deletes                     delete the job instead of making it dead
+--
+-- A reserved job can only be stopped by its worker, which finds a request in the column job.cancel:
+--   request    0 for none, 1 to ask the handler to stop, or 2 to interrupt it; the highest stays
+--   withdraws  remove an earlier request instead
+--
+-- These filters exclude jobs:
+--   skip_locked            jobs that another transaction has locked
+--   only_reserved          waiting jobs
+--   skip_with_attachments  jobs that have saved values, such as the results of finished steps
+--
+-- Returns one code per id:
+-- - 0: the job was waiting, and has ended.
+-- - EEXISTS: the job is reserved. This is not a failure.
+-- - ENOTFOUND: there is no such live job, or a filter excludes it.
+CREATE OR REPLACE FUNCTION @.cancel(
+    ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
+    hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
+    only_reserved boolean, withdraws boolean, skip_with_attachments boolean
+) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    -- Lock the jobs. The array has NULL for each id that is not found. A worker that is
+    -- acknowledging a job waits for this lock and then sees the request.
+    seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
+        THEN (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
+            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE SKIP LOCKED)
+        ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
+            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE)
+        END FROM unnest(ids) u(id));
+    -- Two arrays of seqs: `removed` has the waiting jobs, whose entries are deleted below, and
+    -- `reserved` has the others.
+    jobs record;
+BEGIN
+    IF only_reserved THEN
+        -- Replace the waiting jobs by NULL, as if they had not been found.
+        seqs := ARRAY(
+            SELECT (SELECT r.seq FROM @.reserved r WHERE r.seq = u.seq) FROM unnest(seqs) u(seq));
+        SELECT '{}'::bigint[] AS removed, array_remove(seqs, NULL) AS reserved INTO jobs;
+    ELSE
+        jobs := @.remove_waiting_entries(array_remove(seqs, NULL));
+    END IF;
+
+    PERFORM @.cancel_waiting(seqs, jobs.removed, deletes, keeps_ms, dead_reason, history_entry,
+        hook_numbers, hook_strings);
+
+    -- Record or withdraw the request for the reserved jobs.
+    IF withdraws THEN
+        UPDATE @.job j SET cancel = NULL WHERE j.seq = ANY (jobs.reserved);
+    ELSIF request > 0 AND jobs.reserved <> '{}' THEN
+        UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
+        PERFORM @.notify_control(is_restart => false);
+    END IF;
+
+    -- A job may be missing because this client has just cancelled it, lost the connection and
+    -- repeated the call. A failover could still undo the first cancel, so wait until the
+    -- synchronous standbys have it before reporting the job as gone.
+    IF array_position(seqs, NULL) IS NOT NULL THEN
+        PERFORM @.await_standbys();
+    END IF;
+    RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN {ENOTFOUND}
+        WHEN u.seq = ANY (jobs.reserved) THEN {EEXISTS} ELSE 0 END
+    FROM unnest(seqs) u(seq);
+END $$;
+
+-- Deletes the jobs in `waiting`, or makes them dead. `seqs` has one element for each id that was
+-- given to cancel(), because keeps_ms and the hooks refer to those positions.
+CREATE OR REPLACE FUNCTION @.cancel_waiting(
+    seqs bigint[], waiting bigint[], deletes boolean, keeps_ms bigint[], dead_reason bigint,
+    history_entry bytea, hook_numbers bigint[], hook_strings bytea[]
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    part record;
+    -- The positions in `seqs` of the jobs that became dead.
+    positions int[];
+    -- The jobs that wait for the unique key of a job that became dead (see unique.sql).
+    successors bigint[];
+BEGIN
+    -- Handle the jobs of one queue and retention period at a time.
+    FOR part IN
+        SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
+            array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
+            array_agg(j.successor) FILTER (WHERE j.successor IS NOT NULL) AS successors
+        FROM unnest(seqs, keeps_ms) WITH ORDINALITY u(seq, keep_ms, i),
+            LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
+        WHERE u.seq = ANY (waiting) GROUP BY 1, 2
+    LOOP
+        IF deletes THEN
+            PERFORM @.discard_jobs(part.queue, part.seqs, {JOB_EVENT_CLEARED});
+        ELSE
+            PERFORM @.mark_cancelled(
+                part.queue, part.seqs, dead_reason, history_entry, part.keep_ms);
+            positions := positions || part.positions;
+            successors := successors || part.successors;
+        END IF;
+    END LOOP;
+    -- Pass the unique keys on only now, because the loop may have cancelled a successor too.
+    IF successors IS NOT NULL THEN
+        PERFORM @.promote_successors(waiting, successors, @.now_ms());
+    END IF;
+    PERFORM @.push_failure_hooks(positions, hook_numbers, hook_strings);
+END $$;
+
+-- Marks jobs of one queue as dead, after their entries have been removed. They are retained for
+-- keep_ms (0: forever). history_entry, if not NULL, is added to each job's list of attempts.
+CREATE OR REPLACE FUNCTION @.mark_cancelled(
+    queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    ids text[];
+BEGIN
+    -- A job may hold a slot of a concurrency limit, or belong to a batch or chain. The end of such
+    -- a job is written to the journal, the queue's event log. Wake a worker to process the event.
+    IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+    END IF;
+    -- `admission = 0` says that the job holds no slot, and has_detail that it has a history row.
+    WITH updated AS (
+        UPDATE @.job j SET
+            state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
+            cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            has_detail = j.has_detail OR history_entry IS NOT NULL
+        WHERE j.seq = ANY (seqs) RETURNING j.id)
+    SELECT array_agg(u.id) INTO ids FROM updated u;
+    PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
+    -- Dead jobs count against the queue's capacity, unless they were cancelled.
+    IF dead_reason = {REASON_CANCELLED} THEN
+        PERFORM @.free_capacity(queue_name, cardinality(seqs));
+    END IF;
+    PERFORM @.notify_jobs_ended(ids, now_ms);
+END $$;

@@ -1,0 +1,115 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Begins a "round", one run of a queue's coordinator. The coordinator is the code that applies
+-- concurrency and rate limits, fires schedules, and advances chains and batches. It needs two
+-- inputs:
+-- - Its own data, from the key-value table `kv`.
+-- - New job events, from the table `journal`. An "arrival" is the event that jobs of a group, such
+--   as a customer, have begun to wait for a limit.
+--
+-- The worker then computes its changes outside any transaction, and stores them with kv_commit(). A
+-- "claim" keeps other rounds out in the meantime. It is a random token in `state`, the queue's row
+-- of the table `coordinator`. If the worker freezes, the claim expires, another round replaces the
+-- token, and the first round can no longer commit.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- Begins a round by taking the claim with the token new_claim. If that is 0, it only reads.
+--
+-- One result carries everything that was asked for, and `part` says what a row is:
+-- - KV_SUMMARY: the first row. `numbers` is [is_busy, the time, when the next round is due, the
+--   queue's flags]. If is_busy is 1, the claim was refused and no rows follow.
+-- - KV_KEY: `data` is the value of keys[i], where i is in numbers[1].
+-- - KV_RANGE: `name` and `data` are a key and its value from range i, likewise.
+-- - KV_ARRIVAL, KV_ENTRY: an arrival or another event of the journal. `name` is its group.
+CREATE OR REPLACE FUNCTION @.kv_read(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
+    -- Range i asks for up to range_limits[i] keys, from its start to just before its end.
+    range_starts bytea[], range_ends bytea[], range_limits bigint[],
+    -- How much of the journal to read. max_bytes also applies to each range.
+    max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint
+) RETURNS TABLE (part int, numbers bigint[], name bytea, data bytea, id text, header bytea)
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    state @.coordinator;
+    -- The claim was refused, because another round has it or has the advisory lock.
+    is_busy boolean;
+    first_key bytea;
+BEGIN
+    IF new_claim <> 0 THEN
+        state := @.take_claim(queue_name, new_claim, claim_ms, by_force, range_starts, range_ends);
+    ELSE
+        SELECT * INTO state FROM @.get_coordinator(queue_name);
+    END IF;
+    is_busy := new_claim <> 0 AND state.claim IS DISTINCT FROM new_claim;
+    part := {KV_SUMMARY};
+    numbers := ARRAY[is_busy::int, @.now_ms(), state.wake_at, state.flags];
+    RETURN NEXT;
+    IF is_busy THEN
+        RETURN;
+    END IF;
+
+    RETURN QUERY SELECT {KV_KEY}, ARRAY[u.ordinal], NULL::bytea, k.value, NULL::text, NULL::bytea
+    FROM unnest(keys) WITH ORDINALITY u(key, ordinal),
+        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
+        -- it stays one index lookup per row.
+        LATERAL (SELECT * FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
+
+    -- Read each range up to its limit and max_bytes, and one key more. A key that does not fit is
+    -- returned as NULL, which tells the caller that the range continues.
+    FOR i IN 1 .. cardinality(range_limits) LOOP
+        first_key := @.skip_key_gap(state, range_starts[i]);
+        RETURN QUERY SELECT {KV_RANGE}, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
+            CASE WHEN r.fits THEN r.value END, NULL::text, NULL::bytea
+        FROM (
+            SELECT k.key, k.value, row_number() OVER w <= range_limits[i]
+                AND sum(k.size) OVER w - k.size < greatest(max_bytes, 1) AS fits
+            FROM (
+                SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM @.kv x
+                WHERE x.queue = queue_name AND x.key >= first_key AND x.key < range_ends[i]
+                ORDER BY x.key LIMIT range_limits[i] + 1) k
+            WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
+    END LOOP;
+
+    -- Read the journal twice, each time up to max_bytes: first the events other than arrivals, and
+    -- then the arrivals. These are paged by group, from after the group arrivals_after. One
+    -- customer's million new jobs thus delay neither the other events nor other customers.
+    RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
+        ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
+            e.job_count, e.mark],
+        e.group_name, e.data, e.id, e.header
+    FROM (VALUES (false, max_entries), (true, max_arrivals)) v(arrivals, max_rows), LATERAL (
+        SELECT x.*, sum(coalesce(length(x.header), 0) + coalesce(length(x.data), 0))
+            OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+        FROM @.read_journal(state, v.arrivals, coalesce(arrivals_after, ''), v.max_rows) x) e
+    WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
+END $$;
+
+-- Takes the claim for claim_ms, unless another one is still valid and by_force is false.
+-- range_starts and range_ends are the ranges of keys that the caller will read.
+--
+-- Returns the queue's state afterwards, or NULL if it could not be locked. The claim was taken if
+-- state.claim equals new_claim.
+CREATE OR REPLACE FUNCTION @.take_claim(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean,
+    range_starts bytea[], range_ends bytea[], OUT state @.coordinator
+) LANGUAGE plpgsql AS $$
+BEGIN
+    state := @.try_lock_coordinator(queue_name);
+    IF state IS NULL OR (state.claimed_until > @.now_ms() AND NOT by_force) THEN
+        RETURN;
+    END IF;
+    -- A claim need not be durable, because losing it only makes the round's commit fail.
+    SET LOCAL synchronous_commit = off;
+    -- Write new arrivals for the jobs that an earlier round skipped because they were locked.
+    IF state.recount_at <= @.now_ms() THEN
+        PERFORM @.recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
+        state.recount_at := NULL;
+        state.recount_groups := NULL;
+    END IF;
+    -- Let the scans of these ranges skip deleted rows (key_gaps.sql).
+    state := @.find_key_gaps(state, range_starts, range_ends);
+    state.claim := new_claim;
+    state.claimed_until := @.now_ms() + claim_ms;
+    PERFORM @.save_coordinator(state);
+END $$;

@@ -1,0 +1,55 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The checks that a client makes before it sleeps until a notification arrives (notify.sql). A
+-- worker checks for work, and a client that waits for a job checks whether the job has ended.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
+
+-- Checks the queues for work. Unless listener_key is NULL, it also registers the caller in the
+-- table `listener` for listener_ttl milliseconds, so that pushes to these queues notify it.
+--
+-- The epochs and marks say where the worker's last scans ended (scan_start.sql). scan_modes is
+-- unused; the driver sends it with the marks. Returns:
+-- - ready: whether a queue has a ready job.
+-- - next_delayed: when the next delayed job of any queue is due, or NULL. The search starts at the
+--   time due_mark, up to which all delayed jobs have been handled.
+-- - control_version: a counter of pauses, restarts and cancel requests.
+-- - round_at: when a worker must next wake up for a "round" in one of the queues, or NULL. A round
+--   is a run of the coordinator, the code that applies limits and advances chains and batches.
+CREATE OR REPLACE FUNCTION @.poll(
+    queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
+    listener_key bigint, listener_ttl bigint, due_mark bigint,
+    OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint,
+    OUT control_version bigint, OUT round_at bigint
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    started timestamptz := clock_timestamp();
+BEGIN
+    now_ms := @.now_ms();
+    IF listener_key IS NOT NULL THEN
+        SET LOCAL synchronous_commit = off;
+        DELETE FROM @.listener l WHERE l.key = listener_key;
+        INSERT INTO @.listener (key, expires_at, queue)
+        SELECT listener_key, now_ms + listener_ttl, q FROM unnest(queues) q
+        ON CONFLICT DO NOTHING;
+    END IF;
+    ready := false;
+    FOR i IN 1 .. cardinality(queues) LOOP
+        ready := @.has_ready(
+            queues[i], epochs[i], @.queue_marks(marks_at, i), @.queue_marks(marks_seq, i));
+        EXIT WHEN ready;
+        round_at := least(round_at, (SELECT s.round_at FROM @.queue_status(queues[i], now_ms) s));
+    END LOOP;
+    SELECT d.due INTO next_delayed FROM @.delayed d
+    WHERE NOT d.is_successor AND d.due > due_mark ORDER BY d.due LIMIT 1;
+    SELECT c.version INTO control_version FROM @.control c;
+    elapsed_us := @.microseconds_since(started);
+END $$;
+
+-- Whether the job is done, dead or deleted.
+CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN NOT EXISTS (SELECT FROM @.job j WHERE j.id = job_id AND j.state = {LIVE});
+END $$;

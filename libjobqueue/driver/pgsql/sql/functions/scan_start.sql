@@ -1,0 +1,60 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Lets a worker resume its scan of the table `ready` where its last scan ended.
+--
+-- Taking a job leaves a deleted row in the index until vacuum runs. After 100,000 jobs, a scan from
+-- the start would step over 100,000 such rows. The worker therefore sends "marks": the sort key
+-- (available_at, seq) of the last job that it took (scan_start.c). It has one mark for each queue
+-- and rank. A rank encodes a priority, and there are RANKS of them.
+--
+-- A requeued job returns to its old position, which can lie before the marks. Requeuing therefore
+-- increments a counter, the queue's "epoch". Marks from an older epoch are ignored, and the scan
+-- starts at the beginning.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- The marks of all queues arrive in flat arrays. Returns the part that belongs to one queue.
+CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]
+$$;
+
+-- Returns, for each rank in delivery order, the position after which the scan starts. mark_at is
+-- NULL to start at the beginning. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.ready_ranges(mark_at bigint[], mark_seq bigint[])
+RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTABLE AS $$
+    SELECT n - 1, coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1)
+    FROM generate_series(1, {RANKS}) n
+$$;
+
+-- Checks for a ready job, locked or not. The table `rescued` has those taken from dead workers.
+CREATE OR REPLACE FUNCTION @.has_ready(
+    queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
+) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+    IF known_epoch
+        <> (SELECT coalesce(sum(s.epoch), 0) FROM @.scan_epoch s WHERE s.queue = queue_name)
+    THEN
+        mark_at := NULL;
+    END IF;
+    RETURN EXISTS (SELECT FROM @.rescued e WHERE e.queue = queue_name) OR EXISTS (
+        SELECT FROM @.ready_ranges(mark_at, mark_seq) r, LATERAL (
+            SELECT FROM @.ready e
+            WHERE e.queue = queue_name AND e.rank = r.rank
+                AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
+            LIMIT 1) head);
+END $$;
+
+-- Increments the epoch of each queue, which is the sum of the queue's rows in scan_epoch.
+--
+-- An application's open transaction may have locked such a row. To avoid waiting, this increments
+-- any row that is not locked, or else inserts one under its own transaction id.
+CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO @.scan_epoch AS s (queue, txid, epoch)
+    SELECT q, coalesce(
+        (SELECT x.txid FROM @.scan_epoch x WHERE x.queue = q LIMIT 1 FOR UPDATE SKIP LOCKED),
+        txid_current()), 1
+    FROM (SELECT DISTINCT unnest(queues) AS q) names
+    ON CONFLICT (queue, txid) DO UPDATE SET epoch = s.epoch + 1;
+END $$;
