@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Translates a DSN into libpq's connection options. Most options pass through unchanged. The driver
+ * adds defaults, and maps the TLS options that all of jobqueue's stores share to libpq's.
+ */
+#include <jobqueue/sys/array.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "driver/pgsql/client/dsn.h"
+#include "driver/pgsql/pgsql.h"
+#include "util/bundled.h"
+#include "util/platform.h"
+#include "util/str.h"
+
+enum { MAX_OPTIONS = 128 };
+
+/* Common libpq options, for spelling suggestions. */
+const char *const jobq__pgsql_client_options[] = {
+    "application_name",
+    "channel_binding",
+    "dbname",
+    "host",
+    "hostaddr",
+    "options",
+    "passfile",
+    "password",
+    "port",
+    "service",
+    "sslcert",
+    "sslcrl",
+    "sslkey",
+    "sslmode",
+    "sslpassword",
+    "sslrootcert",
+    "user",
+    "keepalives",
+    "target_session_attrs",
+    NULL,
+};
+
+/* Accepts all libpq keywords except those that the driver must control. */
+bool jobq__pgsql_accepts_option(const char *name)
+{
+    static const char *const reserved[] = {"client_encoding", "replication", "connect_timeout"};
+    PQconninfoOption *known;
+    bool found = false;
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(reserved); i++)
+        if (strcmp(name, reserved[i]) == 0)
+            return false;
+    known = PQconndefaults();
+    for (size_t i = 0; known && known[i].keyword && !found; i++)
+        found = strcmp(known[i].keyword, name) == 0;
+    PQconninfoFree(known);
+    return found;
+}
+
+typedef struct {
+    const char *names[MAX_OPTIONS + 1], *values[MAX_OPTIONS + 1];
+    int count;
+} option_list;
+
+/* Appends an option, unless its value is NULL. If a name occurs twice, libpq uses the later
+ * value. */
+static void add_option(option_list *list, const char *name, const char *value)
+{
+    if (!value || list->count >= MAX_OPTIONS)
+        return;
+    list->names[list->count] = name;
+    list->values[list->count++] = value;
+}
+
+/* Translates jobqueue's own TLS options (ca, cert and verify) into libpq's sslmode. Returns NULL if
+ * none of them is set. `verify` is true by default, and verify_explicit means that the user has set
+ * it. The first rule that applies decides:
+ * - An explicit verify=true gives verify-full.
+ * - A verifying mode from the DSN or the environment is kept.
+ * - A `ca` gives verify-full, unless verify=false.
+ * - Otherwise the connection is only encrypted. */
+static const char *required_sslmode(const jobq_driver_config *config)
+{
+    const char *sslmode = jobq__dsn_option(config, "sslmode");
+
+    if (!config->ca && !config->cert && !config->verify_explicit)
+        return NULL;
+    if (config->verify && config->verify_explicit)
+        return "verify-full";
+    sslmode = sslmode ? sslmode : getenv("PGSSLMODE");
+    if (sslmode && strncmp(sslmode, "verify-", strlen("verify-")) == 0)
+        return sslmode;
+    return config->verify && config->ca ? "verify-full" : "require";
+}
+
+int jobq__pgsql_check_sslmode(const jobq_driver_config *config)
+{
+    const char *sslmode = jobq__dsn_option(config, "sslmode");
+
+    if (!sslmode || !required_sslmode(config) ||
+        jobq__str_list_contains("require verify-ca verify-full", sslmode, strlen(sslmode)))
+        return 0;
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
+                                  "postgresql: sslmode=%s contradicts ca, cert or verify, which "
+                                  "require TLS (allowed: require, verify-ca, verify-full)",
+                                  sslmode);
+}
+
+static bool has_root_crt(const char *home)
+{
+    char path[PATH_MAX];
+
+    jobq__format(path, sizeof(path), "%s/.postgresql/root.crt", home ? home : "");
+    return access(path, F_OK) == 0;
+}
+
+/* Returns whether the user may have configured root certificates by libpq's own means, which the
+ * system's must not override. Depending on its version, libpq takes the home directory from $HOME
+ * or from the password database, so both are checked. */
+static bool has_libpq_ca(const jobq_driver_config *config)
+{
+    struct passwd entry, *user = NULL;
+    char strings[4096];
+
+    getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &user);
+    return jobq__dsn_option(config, "sslrootcert") || getenv("PGSSLROOTCERT") ||
+           jobq__dsn_option(config, "service") || getenv("PGSERVICE") ||
+           has_root_crt(getenv("HOME")) || (user && has_root_crt(user->pw_dir));
+}
+
+static void add_tls_options(option_list *list, const jobq_driver_config *config)
+{
+    const char *sslmode = required_sslmode(config);
+
+    add_option(list, "sslmode", sslmode);
+    /* Omit `ca` with sslmode=require, which is meant to skip verification. Given a root
+     * certificate, libpq would verify the chain even in that mode. */
+    add_option(list, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
+    if (config->verify && config->verify_explicit && !config->ca && !has_libpq_ca(config))
+        add_option(list, "sslrootcert", jobq__system_ca_file());
+    add_option(list, "sslcert", config->cert);
+    add_option(list, "sslkey", config->key);
+}
+
+static void add_all_options(option_list *list, const jobq_driver_config *config, const char *host,
+                            const char *port, bool multiple_hosts)
+{
+    const char *path = config->path.p;
+
+    add_option(list, "fallback_application_name", "jobqueue");
+    /* Detect a half-open connection sooner if there is another host to fail over to. */
+    add_option(list, "keepalives_idle", multiple_hosts ? "2" : "30");
+    add_option(list, "keepalives_interval", multiple_hosts ? "1" : "10");
+    add_option(list, "keepalives_count", "3");
+    /* On macOS, looking for Kerberos credentials crashes a process that has been forked. */
+    add_option(list, "gssencmode", JOBQ__LINUX || getenv("PGGSSENCMODE") ? NULL : "disable");
+    add_option(list, "user", config->user.n ? config->user.p : NULL);
+    add_option(list, "password", config->password.p);
+    if (path && path[0] == '/') /* postgresql:///name */
+        path++;
+    add_option(list, "dbname", path && path[0] ? path : NULL);
+    add_option(list, "target_session_attrs", multiple_hosts ? "read-write" : NULL);
+    for (size_t i = 0; i < config->extra_count; i++)
+        add_option(list, config->extra[i].name, config->extra[i].value);
+    add_option(list, "host", host[0] ? host : NULL);
+    add_option(list, "port", port[0] ? port : NULL);
+    add_tls_options(list, config);
+    add_option(list, "client_encoding", "UTF8");
+}
+
+PGconn *jobq__pgsql_start_connection(const jobq_driver_config *config, size_t host_index)
+{
+    option_list list = {.count = 0};
+    pgsql_endpoint address;
+
+    jobq__pgsql_get_endpoint(config, host_index, &address);
+    add_all_options(&list, config, address.host, address.port,
+                    jobq__pgsql_has_multiple_hosts(config));
+    return PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
+}
