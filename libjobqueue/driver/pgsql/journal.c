@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts journal entries between their C and SQL forms for kv.c.
+ * Converts journal entries between their C and SQL forms for kv_read.c and kv_commit.c.
  *
  * The journal is a table of events, such as "this job has ended". The coordinator, the code that
  * applies limits and advances chains and batches, reads the entries and deletes those that it has

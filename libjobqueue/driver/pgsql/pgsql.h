@@ -337,6 +337,8 @@ int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt);
 int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt);
 /* Sets the last error from libpq's message about a failed connection attempt. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password);
+/* Reports that a stored function has returned unexpected rows. */
+int jobq__pgsql_result_error(const char *function);
 /* These compare the SQLSTATE. */
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
 bool jobq__pgsql_last_error_is(const char *state);
@@ -413,7 +415,7 @@ int64_t jobq__pgsql_encode_due(const jobq_push *item);
 void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count);
 /* push.c. Sets the result of each item from the rows of push_items(). */
 void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count);
-/* kv.c. Adds two parameters: the keys and the values. */
+/* kv_commit.c. Adds two parameters: the keys and the values. */
 void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t count);
 /* journal.c. Reads an entry from a row of kv_read(). Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,

@@ -199,3 +199,10 @@ int jobq__pgsql_dial_error(const char *message, bool needs_password)
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", encode_state(state),
                                   "postgresql: %.*s (%s)", (int)n, server_message, state);
 }
+
+int jobq__pgsql_result_error(const char *function)
+{
+    return jobq__error_set_driver(JOBQ_EPROTO, 0, "postgresql", 0,
+                                  "postgresql: the function %s() returned unexpected rows",
+                                  function);
+}
