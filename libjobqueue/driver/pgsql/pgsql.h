@@ -427,11 +427,16 @@ void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *c
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
 /* settle.c. Adds the parameters that describe the exchange's settlements and failure hooks. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
-/* settle.c. Adds the parameters hook_numbers and hook_strings for the jobs that run the `failed`
- * callbacks of cancelled jobs. */
+/* settle_series.c. Whether the server can apply two consecutive settlements together. */
+bool jobq__pgsql_are_same_series(const jobq_settlement *a, const jobq_settlement *b);
+/* failure_hooks.c. A hook is the job that runs a `failed` callback. These append one hook to the
+ * array hook_numbers or hook_strings. */
+void jobq__pgsql_append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook);
+void jobq__pgsql_append_hook_strings(pgsql_params *args, const jobq_push *hook);
+/* failure_hooks.c. Adds both arrays for cancelled jobs. */
 void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs,
                                    size_t count);
-/* settle.c. Sets the result of each settlement from the end of the summary. */
+/* settle_results.c. Sets the result of each settlement from the end of the summary. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
 /* reserve.c. Reads the reserved jobs, and from the summary the epoch and duration of each queue's
  * scan. */

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes failure hooks as query parameters. A failure hook is the internal job that runs the
+ * application's `failed` callback. The query that fails or cancels a job also pushes its hook, so
+ * that a crash cannot lose the callback.
+ *
+ * All hooks of a query share two flat arrays, one of integers and one of strings. The stored
+ * function push_failure_hooks() decodes them.
+ */
+#include "driver/pgsql/pgsql.h"
+
+/* Appends a hook's integers in the order of PG_HOOK_*. `position` says which of the query's jobs it
+ * belongs to, counting from 1. */
+void jobq__pgsql_append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook)
+{
+    jobq__pgsql_append_int(args, position);
+    jobq__pgsql_append_int(args, hook->version);
+    jobq__pgsql_append_int(args, jobq__sql_rank(hook->priority));
+    jobq__pgsql_append_int(args, jobq__pgsql_encode_due(hook));
+}
+
+void jobq__pgsql_append_hook_strings(pgsql_params *args, const jobq_push *hook)
+{
+    const jobq_slice strings[PG_HOOK_STRING_COUNT] = {
+        [PG_HOOK_ID] = hook->id,      [PG_HOOK_QUEUE] = hook->queue,   [PG_HOOK_NAME] = hook->name,
+        [PG_HOOK_KEY] = hook->unique, [PG_HOOK_HEADER] = hook->header, [PG_HOOK_BODY] = hook->body,
+    };
+
+    for (size_t i = 0; i < PG_HOOK_STRING_COUNT; i++)
+        jobq__pgsql_append_slice(args, strings[i]);
+}
+
+/* Adds the failure-hook jobs of cancelled jobs, for control.c. */
+void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs, size_t count)
+{
+    size_t hooks = 0;
+
+    for (size_t i = 0; i < count; i++)
+        hooks += jobs[i].failure_hook != NULL;
+    jobq__pgsql_add_array(args, PG_INT8, hooks * PG_HOOK_NUMBER_COUNT);
+    for (size_t i = 0; i < count; i++)
+        if (jobs[i].failure_hook)
+            jobq__pgsql_append_hook_numbers(args, (int64_t)i + 1, jobs[i].failure_hook);
+    jobq__pgsql_add_array(args, PG_BYTEA, hooks * PG_HOOK_STRING_COUNT);
+    for (size_t i = 0; i < count; i++)
+        if (jobs[i].failure_hook)
+            jobq__pgsql_append_hook_strings(args, jobs[i].failure_hook);
+}
