@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Passes a unique key from the job that owned it to the job that waits for it, its "successor".
+ *
+ * For example, "reindex product 7" is pushed again while it is running. The new job is stored as
+ * the successor (unique.c), and cannot run until the first job ends and releases the key.
+ */
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/unique.sql.inc"
+
+/* Makes a successor the owner of its key. The first UPDATE matches only a job without a group. A
+ * job with one is subject to the group's limits, which learn of it from an entry in the journal
+ * table. Writing both needs a transaction. */
+static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
+{
+    int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ false)));
+
+    if (rc < 0 || store->matched_rows > 0)
+        return rc;
+    rc = jobq__mysql_begin(store);
+    if (rc == 0)
+        rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ true)));
+    return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
+}
+
+/* Gives a released key to its successor, if any, and lowers *next_due to that job's due time. */
+int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due)
+{
+    enum { SEQ, AVAILABLE_AT, ID };
+    jobq_slice id;
+    jobq__sql_rows *row;
+    const int rc = jobq__mysql_select_row(store, SQL_SUCCESSOR_GET,
+                                          ARGS(bytes_arg(queue), bytes_arg(key)), &row);
+
+    if (rc <= 0)
+        return rc;
+    if (next_due)
+        jobq__keep_earliest(next_due, row->integer(row, AVAILABLE_AT));
+    if (!row->copy(row, ID, &store->scratch, &id))
+        return jobq__error_nomem();
+    return promote_successor(store, row->integer(row, SEQ), id);
+}
+
+/* Promotes successors whose owner has vanished, for example by a manual DELETE. JOBQ_EEXISTS means
+ * that a new job has taken the key in the meantime. */
+static int pass_ownerless_keys(mysql_store *store, void *unused)
+{
+    enum { QUEUE, KEY };
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, SQL_SUCCESSORS_WITHOUT_OWNER, NULL, &rows);
+
+    (void)unused;
+    while ((rc == 0 || rc == JOBQ_EEXISTS) && rows->next(rows)) {
+        jobq_slice queue, key;
+
+        if (!rows->copy(rows, QUEUE, &store->scratch, &queue) ||
+            !rows->copy(rows, KEY, &store->scratch, &key))
+            return jobq__error_nomem();
+        rc = jobq__mysql_pass_key(store, queue, key, NULL);
+    }
+    return rc;
+}
+
+void jobq__mysql_repair_successors(mysql_store *store)
+{
+    jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, pass_ownerless_keys, NULL);
+    jobq__error_clear();
+}
