@@ -8,7 +8,7 @@
  * An `add` function starts the statement's next parameter. An `append` function writes one element
  * of the array that was added last.
  */
-#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/client/params.h"
 #include "util/platform.h"
 
 static void begin_param(pgsql_params *args, Oid type)

@@ -4,7 +4,8 @@
  * functions implement jobq__sql_rows, the iterator through which the code that all SQL drivers
  * share reads a result.
  */
-#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/client/rows.h"
+#include "util/error.h"
 
 /* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
 enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };

@@ -180,7 +180,7 @@ CREATE TABLE @.blocked (
     PRIMARY KEY (queue, group_name, place, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- An optimization for `blocked` (functions/gaps.sql). Deleted rows stay in its index until vacuum
+-- An optimization for `blocked` (blocked_gaps.sql). Deleted rows stay in its index until vacuum
 -- removes them, so a scan may have to step over thousands to find a group's first job. After such a
 -- scan, the position of that job (place, available_at, seq) is saved here. Later scans skip the
 -- earlier rows of that place.
@@ -235,7 +235,7 @@ CREATE TABLE @.worker (
 -- Connections that want a NOTIFY when a queue gets a job, or when a certain job ends.
 CREATE UNLOGGED TABLE @.listener (
     -- Identifies the connection. A worker with many queues keeps its rows under a negative key, and
-    -- switches them all on and off with one more row (functions/notify.sql has an example).
+    -- switches them all on and off with one more row (functions/watch.sql has an example).
     key bigint NOT NULL,
     expires_at bigint NOT NULL,
     -- The worker's last fetch returned jobs, or it has missed a wakeup. Others are woken first.
@@ -377,7 +377,7 @@ CREATE TABLE @.coordinator (
     pending_txids bigint[],
     recount_groups bytea[],
     -- Lets scans of `kv` skip the deleted rows: there is no key from gap_starts[i] up to
-    -- gap_ends[i] (functions/gaps.sql).
+    -- gap_ends[i] (functions/key_gaps.sql).
     gap_starts bytea[],
     gap_ends bytea[],
     PRIMARY KEY (queue, version)
