@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the result of a peek, for all SQL drivers. A peek looks at jobs that wait for a concurrency
+ * or rate limit, without reserving them.
+ *
+ * The request has several ranges, such as "the first 10 jobs of customer 7". One query answers them
+ * all. Each row starts with the index of its range, and the rows of a range are adjacent.
+ * jobq_peeked_job (driver/interface.h) describes the other columns.
+ */
+#include "driver/sql/sql.h"
+#include "util/error.h"
+
+static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf *jobs)
+{
+    enum {
+        RANGE,
+        ID,
+        NAME,
+        HEADER,
+        LANE,
+        ADMISSION,
+        ATTEMPTED,
+        ENQUEUED_AT,
+        GOES_FIRST,
+        RANK,
+        AVAILABLE_AT,
+        SEQ,
+        BODY
+    };
+    jobq_peeked_job job = {.admission = (uint8_t)row->integer(row, ADMISSION),
+                           .was_attempted = row->integer(row, ATTEMPTED) != 0,
+                           .enqueued_at_ms = row->integer(row, ENQUEUED_AT),
+                           .goes_first = row->integer(row, GOES_FIRST) != 0,
+                           .priority = jobq__sql_priority(row->integer(row, RANK)),
+                           .available_at_ms = row->integer(row, AVAILABLE_AT),
+                           .sequence = row->integer(row, SEQ)};
+
+    if (!row->copy(row, ID, out, &job.id) || !row->copy(row, NAME, out, &job.name) ||
+        !row->copy(row, HEADER, out, &job.header) || !row->copy(row, LANE, out, &job.lane) ||
+        !row->copy(row, BODY, out, &job.body))
+        return jobq__error_nomem();
+    jobq__buf_add(jobs, &job, sizeof(job));
+    return 0;
+}
+
+int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek)
+{
+    enum { RANGE };
+    int rc = rows->next(rows);
+
+    while (rc > 0) {
+        const int64_t index = rows->integer(rows, RANGE);
+        jobq__buf jobs = {0};
+
+        if (index < 0 || (uint64_t)index >= peek->range_count)
+            return jobq__error_set(JOBQ_EPROTO, "the store sent jobs that were not requested");
+        do {
+            rc = add_peeked_job(rows, peek->out, &jobs);
+            rc = rc ? rc : rows->next(rows);
+        } while (rc > 0 && rows->integer(rows, RANGE) == index);
+        peek->ranges[index].count = jobs.n / sizeof(jobq_peeked_job);
+        peek->ranges[index].jobs = jobq__sql_move_to_batch(&jobs, peek->out, &rc);
+    }
+    return rc;
+}
