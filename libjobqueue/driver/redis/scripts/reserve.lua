@@ -51,8 +51,8 @@
 --- @include "includes/base"
 --- @include "includes/detail"
 --- @include "includes/job"
---- @include "includes/leases"
---- @include "includes/queue_status"
+--- @include "includes/reserve_lease"
+--- @include "includes/reserve_queues"
 --- @include "includes/streams"
 
 local worker = {
@@ -76,90 +76,7 @@ local function is_budget_spent()
     return budget.jobs <= 0 or budget.bytes <= 0
 end
 
--- Queues. The functions below take a `source`, which describes one queue:
---
---   queue, index     its element of KEYS, and the position of that element
---   priority_digits  the priorities in use, or '' if it has no stream yet
---   has_large_jobs   whether it may have jobs above RDS_LARGE_JOB_SIZE
-
--- Returns a source for each queue. Most queues of a worker are usually idle, so one command reads
--- the settings of all.
-local function read_sources(queue_count)
-    local keys, values, sources = {}, {}, {}
-    for index = 1, queue_count do
-        append_pair(keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
-    end
-    for first = 1, #keys, MAX_UNPACK do
-        local last = math.min(first + MAX_UNPACK - 1, #keys)
-        append_all(values, call('MGET', unpack(keys, first, last)))
-    end
-    for index = 1, queue_count do
-        sources[index] = {
-            queue = KEYS[index], index = index,
-            priority_digits = values[2 * index - 1] or '', has_large_jobs = values[2 * index],
-        }
-    end
-    return sources
-end
-
--- Adds each queue's priorities and status to the reply, and sets the flag for large jobs. Returns
--- when maintenance is next due (0: never), which is the earliest time at which a delay, the
--- retention of a finished job, or another worker's lease ends.
-local function report_queues(sources, server_started_at, wants_status)
-    local next_due = NEVER
-    for index = 1, #sources do
-        local source, queue = sources[index], KEYS[index]
-        -- One EXISTS saves several reads for a queue that has no delayed jobs, no retained jobs,
-        -- and no state of limits, schedules or flows (the "coordinator" keys).
-        local may_have_due_work =
-            call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
-
-        reply[#reply + 1] = source.priority_digits
-        if wants_status and may_have_due_work then
-            append_all(reply, {queue_status(queue, now)})
-        elseif wants_status then -- the status of a queue with nothing to process
-            local length = #reply
-            reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
-        end
-        if source.has_large_jobs then
-            reply_flags = with_flag(reply_flags, RDS_AVOID_DIRECT_READ, true)
-        end
-
-        if may_have_due_work then
-            next_due = math.min(next_due, next_job_time(queue))
-        end
-        if source.priority_digits ~= '' then -- without a stream there is nothing to rescue
-            next_due = math.min(next_due, next_rescue_time(queue, server_started_at, worker.id))
-        end
-    end
-    return next_due < NEVER and next_due or 0
-end
-
--- Leases.
-
-local lease_is_valid = {} -- by queue, so that each lease is read only once
-local function has_lease(queue)
-    if lease_is_valid[queue] == nil then
-        lease_is_valid[queue] = lease_expiry(queue, worker.id) > now
-    end
-    return lease_is_valid[queue]
-end
-
--- Gives the worker a lease in a queue. Its leases must all expire at the same time, so a valid
--- lease in other queues is copied.
-local function create_lease(queue)
-    allow_writes_at_maxmemory(queue) -- workers must be able to drain a full server
-    if tonumber(worker.expires_at) > now then
-        store_lease(queue, worker.id, now, worker.expires_at, worker.lease_ms)
-        reply_flags = with_flag(reply_flags, RDS_JOINED_QUEUE, true)
-    else
-        store_lease(queue, worker.id, now, now + worker.new_lease_ms, worker.new_lease_ms)
-        reply_flags = with_flag(reply_flags, RDS_LEASE_STARTED, true)
-    end
-    lease_is_valid[queue] = true
-end
-
--- Jobs.
+-- A `source` below describes one of the queues (includes/reserve_queues.lua).
 
 -- Adds a job to the reply, deducts it from the budget, and ensures that the worker has a lease.
 -- `count` is the delivery count. Only a returned job has the last two arguments.
@@ -168,8 +85,9 @@ local function deliver(source, priority, entry_id, count, job, meta, rescue_coun
         source.index - 1, priority, entry_id, count, job, meta, rescue_counters or '', cancel or '',
     })
     budget.jobs, budget.bytes = budget.jobs - 1, budget.bytes - body_size(job)
-    if not has_lease(source.queue) then
-        create_lease(source.queue)
+    if not worker_has_lease(worker, source.queue, now) then
+        local lease_flag = grant_worker_lease(worker, source.queue, now)
+        reply_flags = with_flag(reply_flags, lease_flag, true)
     end
 end
 
@@ -308,17 +226,22 @@ local function reserve_from_queue(source, direct_priority)
 end
 
 -- Step 1: read the queues.
-local sources = read_sources(IS_CLUSTER and 1 or #KEYS)
+local sources = read_queue_sources(IS_CLUSTER and 1 or #KEYS)
 local direct_source, direct_priority = sources[tonumber(ARGV[8])], ARGV[9]
-local next_due = report_queues(sources, ARGV[10], ARGV[11] == '1')
+local next_due, has_large_jobs =
+    report_queue_sources(reply, sources, worker.id, now, ARGV[10], ARGV[11] == '1')
+if has_large_jobs then
+    reply_flags = with_flag(reply_flags, RDS_AVOID_DIRECT_READ, true)
+end
 
 -- Step 2: a plain XREADGROUP cannot create a lease. Create it now if the direct read will find
 -- jobs, that is, if the stream has entries that are not pending.
-if direct_source and not has_lease(direct_source.queue) then
+if direct_source and not worker_has_lease(worker, direct_source.queue, now) then
     local stream = direct_source.queue .. ':p' .. direct_priority
     local pending_count = group_field(stream, 'pending') -- XPENDING would list every consumer
     if pending_count and call('XLEN', stream) > pending_count then
-        create_lease(direct_source.queue)
+        local lease_flag = grant_worker_lease(worker, direct_source.queue, now)
+        reply_flags = with_flag(reply_flags, lease_flag, true)
     end
 end
 
@@ -336,7 +259,8 @@ end
 -- Step 4: clean up. XREADGROUP may add the worker to the consumer group even if it returns nothing.
 -- A consumer is normally deleted when its lease ends, so without a lease it would stay forever.
 for _, empty in ipairs(empty_streams) do
-    if not has_lease(empty.queue) and #pending_of(empty.stream, consumer, 1) == 0 then
+    if not worker_has_lease(worker, empty.queue, now) and
+        #pending_of(empty.stream, consumer, 1) == 0 then
         call('XGROUP', 'DELCONSUMER', empty.stream, GROUP, consumer)
     end
 end
@@ -345,7 +269,7 @@ end
 if is_budget_spent() then
     reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, false)
 end
-if direct_source and has_lease(direct_source.queue) then
+if direct_source and worker_has_lease(worker, direct_source.queue, now) then
     reply_flags = with_flag(reply_flags, RDS_HAS_DIRECT_LEASE, true)
 end
 reply[2], reply[3] = next_due, reply_flags

@@ -1,0 +1,69 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reads what reserve.lua must know about a worker's queues before it takes jobs from them. KEYS has
+-- the start of each queue's key names. A queue has one Redis stream for each priority in use.
+
+--- @include "includes/base"
+--- @include "includes/leases"
+--- @include "includes/queue_status"
+
+-- A `source` describes one queue:
+--
+--   queue, index     its element of KEYS, and the position of that element
+--   priority_digits  the priorities in use, or '' if it has no stream yet
+--   has_large_jobs   whether it may have jobs above RDS_LARGE_JOB_SIZE
+
+-- Returns a source for each queue. Most queues of a worker are usually idle, so one command reads
+-- the settings of all.
+local function read_queue_sources(queue_count)
+    local keys, values, sources = {}, {}, {}
+    for index = 1, queue_count do
+        append_pair(keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
+    end
+    for first = 1, #keys, MAX_UNPACK do
+        local last = math.min(first + MAX_UNPACK - 1, #keys)
+        append_all(values, call('MGET', unpack(keys, first, last)))
+    end
+    for index = 1, queue_count do
+        sources[index] = {
+            queue = KEYS[index], index = index,
+            priority_digits = values[2 * index - 1] or '', has_large_jobs = values[2 * index],
+        }
+    end
+    return sources
+end
+
+-- Appends each queue's priorities to `reply`, and if wanted its status (queue_status.lua).
+-- `started_at` is when Redis started. Returns:
+--   - when maintenance is next due (0: never), which is the earliest time at which a delay, the
+--     retention of a finished job, or another worker's lease ends
+--   - whether any queue may have large jobs
+local function report_queue_sources(reply, sources, worker_id, now, started_at, wants_status)
+    local next_due, has_large_jobs = NEVER, false
+    for index = 1, #sources do
+        local source, queue = sources[index], KEYS[index]
+        -- One EXISTS saves several reads for a queue that has no delayed jobs, no retained jobs,
+        -- and no state of limits, schedules or flows (the "coordinator" keys).
+        local may_have_due_work =
+            call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
+
+        reply[#reply + 1] = source.priority_digits
+        if wants_status and may_have_due_work then
+            append_all(reply, {queue_status(queue, now)})
+        elseif wants_status then -- the status of a queue with nothing to process
+            local length = #reply
+            reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
+        end
+        if source.has_large_jobs then
+            has_large_jobs = true
+        end
+
+        if may_have_due_work then
+            next_due = math.min(next_due, next_job_time(queue))
+        end
+        if source.priority_digits ~= '' then -- without a stream there is nothing to rescue
+            next_due = math.min(next_due, next_rescue_time(queue, started_at, worker_id))
+        end
+    end
+    return next_due < NEVER and next_due or 0, has_large_jobs
+end

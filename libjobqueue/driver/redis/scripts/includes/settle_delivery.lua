@@ -1,0 +1,71 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The current state of a reserved job whose outcome is being recorded. The job is a stream entry,
+-- which cannot be changed. Facts that are newer than the entry's metadata are therefore in two
+-- hashes, under the job's location ("priority:entry id"):
+--
+--   :delivery  its cancel request, its progress, and whether it has started
+--   :rescued   its counters, if it was recovered from a worker whose lease expired
+--
+-- Both are usually empty, and `context` says whether they are worth reading. settle_complex.lua
+-- describes `context` and `settlement`.
+
+--- @include "includes/attachments"
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/journal"
+--- @include "includes/metadata"
+--- @include "includes/settle_details"
+
+local function settlement_location(settlement)
+    return settlement.priority .. ':' .. settlement.entry_id
+end
+
+-- Returns the job's "admission" flags, which say how it counts against a limit; 0 = not at all.
+local function settlement_admission(context, settlement)
+    local encoded_meta = context.may_have_delivery_data and
+        current_meta(context.queue, settlement_location(settlement), settlement.meta) or
+        settlement.meta
+    return encoded_meta == '' and 0 or admission_of(encoded_meta)
+end
+
+-- Returns a positive number if someone has asked to cancel the job, and otherwise 0.
+local function settlement_cancel_request(context, settlement)
+    return context.may_have_delivery_data and
+        cancel_request(context.queue, settlement_location(settlement), settlement.meta) or
+        cancel_of(settlement.meta)
+end
+
+-- Returns the decoded metadata of a job that leaves its stream. :rescued and :delivery are keyed by
+-- the job's location, which is about to become invalid. The counters in :rescued therefore move
+-- into the metadata, and the progress in :delivery moves to :detail.
+local function take_delivery_state(context, settlement)
+    local queue = context.queue
+    local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
+    meta.has_attachments = meta.has_attachments or
+        context.any_has_attachments and job_has_attachments(queue, settlement.id)
+    local rescue_counters = context.has_rescued_jobs and
+        call('HGET', queue .. ':rescued', settlement_location(settlement))
+    if rescue_counters then
+        call('HDEL', queue .. ':rescued', settlement_location(settlement))
+        merge_rescue_counters(meta, rescue_counters)
+    end
+    local progress = context.may_have_delivery_data and
+        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. settlement_location(settlement))
+    if progress then
+        collect_result(settlement.id, progress)
+        meta.has_detail = true
+    end
+    return meta
+end
+
+-- Reports in the queue's event log, only once, that a job that counts against a limit has started.
+local function settle_as_started(context, settlement)
+    local queue = context.queue
+    local admission = settlement_admission(context, settlement)
+    if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) then
+        allow_writes_at_maxmemory(queue)
+        call('HSET', queue .. ':delivery', STARTED_PREFIX .. settlement_location(settlement), 1)
+        journal_change(queue, settlement.job, admission, admission + JOBQ_ADMISSION_STARTED)
+    end
+end
