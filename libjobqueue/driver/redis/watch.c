@@ -12,15 +12,15 @@
  * lost in another way, each queue is also checked at least every RECHECK_SECONDS.
  *
  * A jobq_watch is the caller's list of queues, and receives the results. The rds_watcher keeps the
- * time of each queue's next check between calls. Its rds_waiter (wait.h) owns the subscriptions.
- * If the Redis account may not subscribe (waiter->denied), all queues are polled instead.
+ * time of each queue's next check between calls. Its rds_subscriber receives the messages.
+ * If the Redis account may not subscribe (subscriber->denied), all queues are polled instead.
  */
 #include "driver/watch.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/redis/wait.h"
+#include "driver/redis/subscriber.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -38,13 +38,14 @@ typedef struct {
     size_t index;   /* in the caller's list */
 } queue_key;
 
-/* The arrays have an element per queue, and are in the waiter's arena. Times are monotonic. */
+/* The arrays have an element per queue, and are in the subscriber's arena. Times are monotonic. */
 struct rds_watcher {
-    rds_waiter *waiter;
+    rds_subscriber *subscriber;
     uint64_t hash; /* identifies the list of queues */
     size_t count;
     queue_key *keys;         /* sorted */
     int64_t *check_at_ms;    /* 0 = at once */
+    int64_t due_ms;          /* when a wait must next check the queues */
     bool has_message;        /* a message has arrived since the last check_queues() */
     size_t kept_queue_count; /* queues with a lease after the idle ones were last given up */
 };
@@ -52,7 +53,7 @@ struct rds_watcher {
 void jobq__redis_watcher_free(rds_watcher *watcher)
 {
     if (watcher)
-        jobq__redis_waiter_free(watcher->waiter);
+        jobq__redis_subscriber_free(watcher->subscriber);
     jobq__free(watcher);
 }
 
@@ -70,23 +71,24 @@ static void on_message(void *context, jobq_slice key)
 
 static bool init_watcher(rds_store *store, rds_watcher *watcher, const jobq_watch *watch)
 {
-    rds_waiter *waiter = jobq__redis_waiter_new(store, SHARED_CHANNEL_ID);
+    rds_subscriber *subscriber = jobq__redis_subscriber_new(store, SHARED_CHANNEL_ID);
 
-    *watcher = (rds_watcher){.waiter = waiter, .hash = watch->hash, .count = watch->count};
-    if (!waiter || jobq__redis_waiter_set_queues(waiter, watch->queues, watch->count) < 0)
+    *watcher = (rds_watcher){.subscriber = subscriber, .hash = watch->hash, .count = watch->count};
+    if (!subscriber ||
+        jobq__redis_subscriber_set_queues(subscriber, watch->queues, watch->count) < 0)
         return false;
 
-    waiter->on_message = on_message;
-    waiter->context = watcher;
-    watcher->keys = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(queue_key));
-    watcher->check_at_ms = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(int64_t));
+    subscriber->on_message = on_message;
+    subscriber->context = watcher;
+    watcher->keys = jobq__arena_alloc(&subscriber->arena, watch->count * sizeof(queue_key));
+    watcher->check_at_ms = jobq__arena_alloc(&subscriber->arena, watch->count * sizeof(int64_t));
     if (!watcher->keys || !watcher->check_at_ms)
         return false;
 
     for (size_t i = 0; i < watch->count; i++) {
         const jobq__buf *key = jobq__redis_queue_key(store, watch->queues[i], "");
 
-        watcher->keys[i] = (queue_key){jobq__arena_slice(&waiter->arena, key->p, key->n), i};
+        watcher->keys[i] = (queue_key){jobq__arena_slice(&subscriber->arena, key->p, key->n), i};
         if (key->failed || !watcher->keys[i].key.p)
             return false;
     }
@@ -119,7 +121,7 @@ static void add_watch_script(const rds_visit *visit)
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_WATCH, /* argc */ 4);
     jobq__redis_add_int(&store->conn, (int64_t)visit->count);
-    jobq__redis_add_buf(&store->conn, &store->watcher->waiter->channel);
+    jobq__redis_add_buf(&store->conn, &store->watcher->subscriber->channel);
     jobq__redis_add_slice(&store->conn, watch->worker);
     /* After a restart of Redis, workers get time to reconnect before their leases expire. */
     jobq__redis_add_int(&store->conn, store->started_at_ms);
@@ -214,38 +216,39 @@ static int check_queues(rds_store *store, jobq_watch *watch)
     return rc;
 }
 
-/* Replaces broken subscriptions. This is due at waiter->poll_at_ms, and after a reconnection or a
- * failover. */
-static int repair_subscriptions_if_due(rds_store *store, rds_waiter *waiter)
+/* Replaces broken subscriptions. This is due at subscriber->poll_at_ms, and after a reconnection or
+ * a failover. */
+static int repair_subscriptions_if_due(rds_store *store, rds_subscriber *subscriber)
 {
     int rc;
 
-    if (!jobq__redis_must_poll(store, waiter))
+    if (!jobq__redis_must_poll(store, subscriber))
         return 0;
-    rc = jobq__redis_ensure_subscriptions(store, waiter);
+    rc = jobq__redis_ensure_subscriptions(store, subscriber);
     if (rc < 0)
         return rc;
-    waiter->poll_at_ms = jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    subscriber->poll_at_ms =
+        jobq__clock_mono_ms() + (subscriber->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
     return 0;
 }
 
 /* Repairs the subscriptions if necessary, and replaces the results in `watch` with current ones. */
 static int find_work(rds_store *store, jobq_watch *watch)
 {
-    rds_waiter *waiter = store->watcher->waiter;
+    rds_subscriber *subscriber = store->watcher->subscriber;
     int rc = jobq__redis_begin_operation(store);
 
-    jobq__redis_read_messages(waiter);
+    jobq__redis_read_messages(subscriber);
     if (rc < 0)
         return rc;
-    rc = repair_subscriptions_if_due(store, waiter);
+    rc = repair_subscriptions_if_due(store, subscriber);
     if (rc < 0)
         return rc;
 
     /* If messages may have been missed, every queue is checked now. */
-    if (waiter->may_have_missed_messages || waiter->denied)
+    if (subscriber->may_have_missed_messages || subscriber->denied)
         memset(store->watcher->check_at_ms, 0, watch->count * sizeof(int64_t));
-    waiter->may_have_missed_messages = false;
+    subscriber->may_have_missed_messages = false;
     jobq__watch_clear(watch);
     return check_queues(store, watch);
 }
@@ -281,7 +284,7 @@ int jobq__redis_watch(void *handle, jobq_watch *watch)
     /* A job that was pushed just before this call must be found, but its message may still have
      * been in transit. Redis sent that message before it replied to find_work(), so read the
      * messages once more. */
-    jobq__redis_read_messages(watcher->waiter);
+    jobq__redis_read_messages(watcher->subscriber);
     if (watcher->has_message)
         rc = check_queues(store, watch);
     return rc ? rc : leave_idle_queues_if_many(store, watcher, watch);
@@ -306,9 +309,10 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
     rds_watcher *watcher = store->watcher;
-    rds_waiter *waiter = watcher->waiter;
+    rds_subscriber *subscriber = watcher->subscriber;
 
-    if (watcher->has_message || waiter->due_ms <= now_ms || jobq__redis_must_poll(store, waiter)) {
+    if (watcher->has_message || watcher->due_ms <= now_ms ||
+        jobq__redis_must_poll(store, subscriber)) {
         const int rc = find_work(store, params->watch);
 
         if (rc < 0)
@@ -318,11 +322,11 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         /* Sleep until the earliest reported work (timer_ms) or the next check in the future. A
          * queue whose job is due within JOBQ__WATCH_AHEAD_MS has a check time in the past. Using
          * that time would cause a busy loop until the job is due. */
-        waiter->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
+        watcher->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
     }
     if (params->control_version && *params->control_version != store->control_version)
         return JOBQ_WAIT_CONTROL;
-    return jobq__redis_sleep(waiter, params->wake_fd, end_ms);
+    return jobq__redis_sleep(subscriber, params->wake_fd, jobq__earliest(watcher->due_ms, end_ms));
 }
 
 /* Waits until a queue has work, the control version changes, wake_fd is readable, or end_ms. */
@@ -333,9 +337,9 @@ int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_
 
     if (!watcher)
         return jobq__error_nomem();
-    jobq__redis_read_messages(watcher->waiter);
+    jobq__redis_read_messages(watcher->subscriber);
     /* Include overdue checks, so that the first wait_once() performs them before it sleeps. */
-    watcher->waiter->due_ms = next_check_ms(watcher, INT64_MIN);
+    watcher->due_ms = next_check_ms(watcher, INT64_MIN);
     do
         rc = wait_once(store, params, end_ms);
     while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);

@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state with which an idle worker waits for jobs, using Redis Pub/Sub:
+ * The Pub/Sub connections on which an idle worker sleeps. Each is subscribed to a wake-up channel,
+ * which announces jobs, and to the control channel, which announces pauses, restarts and cancel
+ * requests.
  *
- * 1. The worker subscribes to a wake-up channel of its own, and to the shared control channel,
- *    which announces pauses, restarts and cancel requests.
- * 2. It "polls": it asks when its queues next have work, and adds its wake-up channel to each
- *    queue's list of idle workers.
- * 3. It sleeps. A script that makes a job ready publishes "ready" to one channel of that list.
- *
- * Messages can be lost, so the poll is repeated at intervals. wait.c implements this. watch.c, the
- * variant for workers with very many queues, shares the functions below.
+ * Messages can be lost, so the caller (wait.c or watch.c) also polls Redis, at the time poll_at_ms.
+ * A message or a broken connection makes that poll due at once.
  */
-#ifndef JOBQ_DRIVER_REDIS_WAIT_H
-#define JOBQ_DRIVER_REDIS_WAIT_H
+#ifndef JOBQ_DRIVER_REDIS_SUBSCRIBER_H
+#define JOBQ_DRIVER_REDIS_SUBSCRIBER_H
 
 #include "driver/redis/redis.h"
 
@@ -31,12 +27,12 @@ typedef struct {
     bool awaiting_pong;
 } subscription;
 
-struct rds_waiter {
+typedef struct {
     /* One subscription, or on a Cluster one for each master that has one of the queues. */
     subscription subscriptions[MAX_SUBSCRIPTIONS];
     size_t count;
     bool denied;                   /* the server rejected SUBSCRIBE */
-    bool may_have_missed_messages; /* tells watch.c that a subscription was opened or reopened */
+    bool may_have_missed_messages; /* a subscription was opened; the caller clears this */
     /* A copy of store->connection_count. If they differ, the store has had to reconnect, so the
      * subscriptions are probably broken too. */
     uint32_t connection_count;
@@ -48,34 +44,33 @@ struct rds_waiter {
 
     jobq__arena arena; /* holds `queues` */
     rds_names queues;  /* the queues to wait for */
-    bool idle; /* the worker may be in their idle lists, and must leave them when it fetches */
 
-    int64_t interval_ms; /* between polls */
-    int64_t poll_at_ms;  /* monotonic time of the next poll, or POLL_NOW */
-    int64_t due_ms;      /* monotonic time at which a job is next due; 0 = none */
-};
+    int64_t poll_at_ms; /* monotonic time of the next poll, or POLL_NOW */
+} rds_subscriber;
 
-/* Creates a waiter with the wake-up channel "{prefix}:wake:ID". Returns NULL if out of memory. */
-rds_waiter *jobq__redis_waiter_new(const rds_store *store, uint64_t id);
+/* Creates a subscriber with the wake-up channel "{prefix}:wake:ID". NULL = out of memory. */
+rds_subscriber *jobq__redis_subscriber_new(const rds_store *store, uint64_t id);
+void jobq__redis_subscriber_free(rds_subscriber *subscriber); /* accepts NULL */
 
-/* Copies the names into waiter->queues. Returns 0 or JOBQ_ENOMEM. */
-int jobq__redis_waiter_set_queues(rds_waiter *waiter, const jobq_slice *queues, size_t count);
+/* Copies the names into subscriber->queues. Returns 0 or JOBQ_ENOMEM. */
+int jobq__redis_subscriber_set_queues(rds_subscriber *subscriber, const jobq_slice *queues,
+                                      size_t count);
 
 /* Opens missing subscriptions, and replaces broken ones. Returns 0 or an error code. */
-int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter);
+int jobq__redis_ensure_subscriptions(rds_store *store, rds_subscriber *subscriber);
 
 /* Reads the messages that have arrived. Returns true if one says that a job is ready. */
-bool jobq__redis_read_messages(rds_waiter *waiter);
+bool jobq__redis_read_messages(rds_subscriber *subscriber);
 
 /* Whether to poll now: it is time, the store has reconnected, or a failover may have begun. */
-bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter);
+bool jobq__redis_must_poll(const rds_store *store, const rds_subscriber *subscriber);
 
-/* Sleeps until a message arrives, but at most until `end_ms`, the next poll or the next due job.
+/* Sleeps until a message arrives, but at most until `end_ms` or the next poll.
  * Returns an error code or:
  *
  *   JOBQ_WAIT_JOBS     a message has announced a job
  *   JOBQ_WAIT_WOKEN    the caller's `wake_fd` has become readable, which also ends the sleep
  *   JOBQ_WAIT_TIMEOUT  anything else */
-int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms);
+int jobq__redis_sleep(rds_subscriber *subscriber, int wake_fd, int64_t end_ms);
 
 #endif
