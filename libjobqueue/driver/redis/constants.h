@@ -101,7 +101,7 @@ enum {
 /* ---- recording outcomes ---------------------------------------------------------------------- */
 
 /* The operations with which settle.lua records the outcome of a reserved job. Each takes one data
- * argument. "Changes" is a packed struct (CHANGES_FORMAT in settle.lua) with the job's new
+ * argument. "Changes" is a packed struct (written by settle_data.c) with the job's new
  * counters, error, history entry, result and group, and a number called `operand`. */
 enum {
     /* The job is done. There are four ways to delete it, so that a simple job costs less. */

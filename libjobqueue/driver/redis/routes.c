@@ -12,7 +12,7 @@
  * maintenance removes the entry after the job is gone. An entry can therefore be stale, but not
  * missing.
  */
-#include "driver/redis/redis.h"
+#include "driver/redis/exchange.h"
 #include "util/error.h"
 
 /* Lists the candidate queues of the ids: out->queues.names[i] may hold ids[out->id_index[i]]. An id
@@ -151,6 +151,27 @@ void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
 {
     jobq__redis_begin_register(store, 1);
     jobq__redis_add_registration(store, queue, id);
+}
+
+/* On a Cluster, stores the routes that the outcomes of a worker's jobs need. settle.lua cannot
+ * write them, because they are in another hash slot. They are needed for:
+ *   - each failure hook, a new job that runs the `failed` callback of a dead job
+ *   - a job that becomes dead and whose id does not identify its queue; if another program wrote
+ *     it to the stream, it has no route yet and could not be found by its id */
+int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange)
+{
+    for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
+        const jobq_settlement *settlement = &exchange->settle[i];
+
+        if (settlement->failure_hook)
+            jobq__redis_register(store, settlement->failure_hook->queue,
+                                 settlement->failure_hook->id);
+        if (settlement->op == JOBQ_OP_DEAD &&
+            !jobq__id_has_queue_tag(settlement->id, settlement->queue)) {
+            jobq__redis_register(store, settlement->queue, settlement->id);
+        }
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
 /* Pipelines a script that makes the queue due for maintenance (maintain.c). */
