@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
- * distinguish a duplicate id from a key conflict run only after an insert fails.
+ * distinguish a duplicate id from a key conflict run only after an insert fails (push_conflict.c).
  *
  * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed or
  * jobqueue_blocked. A job is blocked if it has a group (such as a customer), until the limits of
@@ -13,67 +13,9 @@
  * Functions return an error only if the database fails. The outcome for each job, such as a
  * duplicate or a full queue, is stored in its `result`.
  */
+#include "driver/sqlite/push_conflict.h"
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
-
-/* ---- conflicts ------------------------------------------------------------------------------- */
-
-typedef enum { ID_UNUSED, ID_IN_USE, ID_FREED } id_status;
-
-/* A done or dead job keeps its id until its retention ends. This deletes such a job if it has
- * expired, so that a push can reuse the id without waiting for the periodic cleanup. */
-static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms,
-                              id_status *status_out)
-{
-    enum { SEQ, IS_EXPIRED, COLUMNS };
-    int64_t job[COLUMNS];
-    const int found =
-        jobq__sqlite_select(store, SQL_FIND_ID, ARGS(STRING(id), INTEGER(now_ms)), job, COLUMNS);
-
-    *status_out = found > 0 ? ID_IN_USE : ID_UNUSED;
-    if (found < 0)
-        return found;
-    if (!found || !job[IS_EXPIRED])
-        return 0;
-    *status_out = ID_FREED;
-    return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
-}
-
-/* Reports a conflict in `item`, with the id of the job that holds its unique key. If there is no
- * such job, the insert has violated some other index, which is an error. */
-static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
-{
-    sqlite_rows rows =
-        jobq__sqlite_query(store, SQL_FIND_KEY_OWNER, ARGS(INTEGER(queue), STRING(item->unique)));
-    const int rc = jobq__sqlite_next(&rows);
-
-    if (rc <= 0)
-        return jobq__sqlite_end_query(&rows, rc ? rc : jobq__sqlite_constraint_error());
-    item->result = JOBQ_PUSH_CONFLICT;
-    sqlite3_snprintf(sizeof(item->key_owner), item->key_owner, "%s",
-                     sqlite3_column_text(rows.stmt, 0));
-    return jobq__sqlite_end_query(&rows, 0);
-}
-
-/* Handles an insert that has failed because the job's id or unique key is in use. Sets
- * *can_retry_out if the conflict is gone. */
-static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                            int64_t now_ms, bool *can_retry_out)
-{
-    id_status status;
-    const int rc = free_id_if_expired(store, item->id, now_ms, &status);
-
-    if (rc < 0 || status != ID_UNUSED) {
-        item->result = JOBQ_EEXISTS; /* a second attempt overwrites this */
-        *can_retry_out = status == ID_FREED;
-        return rc;
-    }
-
-    /* No job has the id, so the conflict is about the unique key. */
-    if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
-        return jobq__sqlite_replace(store, item, queue, due_ms, now_ms);
-    return report_key_owner(store, item, queue);
-}
 
 /* ---- index entries --------------------------------------------------------------------------- */
 
@@ -222,7 +164,9 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
 
     /* The conflict may be with an earlier job of this call, whose entry is still pending. */
     rc = flush_entries(store, pending);
-    return rc < 0 ? rc : resolve_conflict(store, item, queue, due_ms, now_ms, can_retry_out);
+    return rc < 0 ? rc
+                  : jobq__sqlite_resolve_push_conflict(store, item, queue, due_ms, now_ms,
+                                                       can_retry_out);
 }
 
 /* Pushes one job. If an expired job had its id, the first attempt deletes that job and a second

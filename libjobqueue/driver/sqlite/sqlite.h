@@ -104,7 +104,7 @@ static inline int64_t jobq__sqlite_clock_ms(const sqlite_store *store)
     return jobq__clock_wall_ms() + store->clock_offset_ms;
 }
 
-/* ---- connect.c ------------------------------------------------------------------------------- */
+/* ---- fork.c, call.c -------------------------------------------------------------------------- */
 
 void jobq__sqlite_register(sqlite_store *store);   /* so that a fork closes its connection */
 void jobq__sqlite_unregister(sqlite_store *store); /* also disconnects */
@@ -379,7 +379,7 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
  * settlement->result to JOBQ_ELEASE. */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
                         int64_t now_ms);
-/* kv.c. Fills exchange->status, which tells the worker for which queues the coordinator must run.
+/* queue_state.c. Fills exchange->status, which says for which queues the coordinator must run.
  * `reserved` is the number of jobs that the exchange has reserved. */
 int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
 /* control.c. Reads the counter by which workers notice pauses, restarts and cancel requests. */

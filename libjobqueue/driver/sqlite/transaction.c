@@ -5,7 +5,7 @@
  *
  * - full_sync: whether the commit waits for an fsync.
  * - defer_checkpoint: whether it leaves the slow copying of the write-ahead log (WAL) into the
- *   database to a later transaction (connect.c).
+ *   database to a later transaction (checkpoint.c).
  *
  * Long waits for the lock are reported to slow_lock.c, because they keep workers from renewing
  * their leases.

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The storage of the coordinator, the part of the library that applies limits, fires schedules and
--- advances batches (see kv.c). It keeps its state in key-value pairs for each queue.
+-- advances batches (kv_read.c, kv_commit.c). Its state is key-value pairs for each queue.
 --
 -- One process at a time may run it for a queue. That process holds the claim: a lock that has a
 -- token (`claim`) and expires. On releasing it, the process stores when the coordinator must run
