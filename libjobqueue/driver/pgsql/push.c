@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs with one statement per call (sql/functions/push.sql). A batch is sent as one array
+ * Pushes jobs with one statement per call (sql/functions/push*.sql). A batch is sent as one array
  * per field, and the result lists only the items that were not simply inserted.
  *
  * The functions fail only if the statement does. The outcome for each job, such as a duplicate or a

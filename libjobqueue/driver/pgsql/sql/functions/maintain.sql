@@ -107,7 +107,7 @@ BEGIN
     FOR reservation IN
         -- Take a reservation if its job can be locked at once, or was deleted manually. A job thus
         -- stays with its worker while the handler has an open transaction that depends on the
-        -- reservation (lock_reservation() and done() in settle.sql).
+        -- reservation (lock_reservation() and done() in transaction.sql).
         DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
             SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
                 AND ((SELECT true FROM @.job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The statements with which push.c stores jobs. Each calls a function of ../functions/push.sql.
+-- The statements with which push.c stores jobs. Each calls a function of ../functions/push*.sql.
 --
 --   name, version  select the job's handler
 --   rank           the priority as a sort key; lower ranks are delivered first

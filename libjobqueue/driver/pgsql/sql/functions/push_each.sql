@@ -1,0 +1,90 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The slow path of a batch push (push_batch.sql). It pushes the items one by one, because each may
+-- have a different result: its id or unique key may be taken, it may replace another job, or its
+-- queue may have reached its capacity (maximum number of jobs).
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- Returns the value of item i. An array of one element holds a value that all items share.
+CREATE OR REPLACE FUNCTION @.item_value(items anyarray, i int) RETURNS anyelement
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT items[CASE WHEN cardinality(items) = 1 THEN 1 ELSE i END]
+$$;
+
+-- Returns a row for each item whose result is not PUSH_STORED. The arrays up to dedups_ms hold the
+-- arguments of push_one() for each item. limited_queues are those queues that have a capacity.
+--
+-- check_keys_first avoids a lock wait. Suppose that an application has completed a unique job in a
+-- transaction that is still open. An INSERT with the same key would wait for that transaction, so
+-- this option looks the key up first and reports a conflict at once. It is for the pushes of
+-- schedules and flows (kv_commit), where a wait would hold up all schedules and limits of a queue.
+CREATE OR REPLACE FUNCTION @.push_each(
+    ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
+    times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
+    group_names bytea[], flags smallint[], dedups_ms bigint[],
+    check_keys_first boolean, limited_queues text[], has_groups boolean, now_ms bigint
+) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql AS $$
+DECLARE
+    item_queue text;
+    item_flags smallint;
+    -- The free capacity of each of limited_queues.
+    remaining bigint[];
+    initially_remaining bigint[];
+    limited_index int;
+BEGIN
+    remaining := ARRAY(
+        SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
+    initially_remaining := remaining;
+    FOR i IN 1 .. cardinality(ids) LOOP
+        item_queue := @.item_value(queues, i);
+        item_flags := @.item_value(flags, i);
+
+        -- Report a taken unique key without trying the INSERT, which might have to wait.
+        -- A job that has a `predecessor` does not own its key.
+        IF check_keys_first AND max_waits[i] IS NULL THEN
+            RETURN QUERY SELECT i, {PUSH_CONFLICT}, j.id FROM @.job j
+            WHERE j.queue = item_queue
+                AND j.unique_key = @.item_value(keys, i)
+                AND j.state = {LIVE} AND j.predecessor IS NULL;
+            CONTINUE WHEN FOUND;
+        END IF;
+
+        -- Push the item. For a queue without a capacity, remaining[limited_index] is NULL.
+        limited_index := array_position(limited_queues, item_queue);
+        SELECT i, p.result, p.owner_id INTO item, result, owner_id
+        FROM @.push_one(item_queue, ids[i],
+            @.item_value(names, i), @.item_value(versions, i),
+            @.item_value(ranks, i),
+            greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
+            @.item_value(keys, i), @.item_value(headers, i), bodies[i],
+            @.item_value(group_names, i), item_flags & {ITEM_JOURNALED} <> 0,
+            item_flags & {ITEM_TRACKED} <> 0, dedups_ms[i],
+            CASE WHEN item_flags & {ITEM_IGNORES_CAPACITY} = 0
+                THEN remaining[limited_index] END,
+            max_waits[i], now_ms) p;
+
+        -- Count an added job against the capacity. A replacement adds a job only if the job that
+        -- it should replace is running, in which case owner_id is the pushed id.
+        IF limited_index IS NOT NULL
+            AND (result = {PUSH_STORED} OR (result = {PUSH_REPLACED} AND owner_id = ids[i]))
+        THEN
+            remaining[limited_index] := remaining[limited_index] - 1;
+        END IF;
+        IF result <> {PUSH_STORED} THEN
+            RETURN NEXT;
+        END IF;
+    END LOOP;
+
+    -- Record how many jobs each of limited_queues has gained.
+    INSERT INTO @.size_delta (queue, delta)
+    SELECT u.queue, u.initial - u.final
+    FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
+    WHERE u.initial > u.final;
+    -- For each job that must wait for the limits of its group (such as a tenant), push_one() has
+    -- left the workers a row in `journal`. Combine these rows into one per group.
+    PERFORM @.merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
+    -- A client that is told of a conflict assumes that the existing job is safe, so wait until the
+    -- synchronous standbys have it.
+    PERFORM @.await_standbys();
+END $$;
