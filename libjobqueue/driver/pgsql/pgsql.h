@@ -146,7 +146,7 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
 /* Creates or upgrades the schema, and restores missing functions and the view. */
 int jobq__pgsql_migrate(pgsql_store *store);
 
-/* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
+/* ---- wait.c, wait_check.c, wakeup.c ---------------------------------------------------------- */
 
 /* Remembers whether an exchange left its queues empty, and when their next delayed job or run of
  * the coordinator is due. The next wait can then sleep without a query. */

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parts of a wait (wait.c), which blocks an idle worker until its queues may have work, or a
+ * client until a job has ended. Points in time that are named *_us are on the monotonic clock.
+ */
+#ifndef JOBQ_DRIVER_PGSQL_WAIT_H
+#define JOBQ_DRIVER_PGSQL_WAIT_H
+
+#include "driver/pgsql/pgsql.h"
+#include "util/clock.h"
+
+enum {
+    PG_MAX_CHECK_INTERVAL_US = 30000000, /* a wait queries the store at least this often */
+    PG_MAX_WAIT_MS = 1000000000          /* keeps the conversion to microseconds from overflowing */
+};
+
+/* A client that waits for a job registers for notifications as if for a queue whose name is this
+ * byte plus the job's id. No real queue name starts with it. */
+enum { PG_JOB_PREFIX = '\x02' };
+
+/* What is being waited for. This does not change during a wait. */
+typedef struct {
+    const jobq_wait *params;
+    char job_key[131];     /* PG_JOB_PREFIX and the awaited job's id, "" = none */
+    int64_t listener_hash; /* of the queues and the job, to tell if they are registered */
+} pgsql_wait;
+
+static inline bool jobq__pgsql_awaits_job(const pgsql_wait *wait)
+{
+    return wait->job_key[0] != '\0';
+}
+
+/* A pause, restart or cancel request increments the store's "control version", which ends a
+ * worker's wait. params->control_version points to the version that the caller has seen. It is NULL
+ * if the caller does not care about such requests. */
+static inline bool jobq__pgsql_has_control_changed(const pgsql_store *store,
+                                                   const jobq_wait *params)
+{
+    return params->control_version && *params->control_version != store->control_version;
+}
+
+/* Converts a due time on the server's clock (0 = never) to the monotonic clock (INT64_MAX =
+ * never). */
+static inline int64_t jobq__pgsql_to_monotonic_us(int64_t due_ms, int64_t now_ms)
+{
+    if (due_ms <= 0 || due_ms - now_ms >= PG_MAX_WAIT_MS)
+        return INT64_MAX;
+    return jobq__clock_mono_us() + (due_ms - now_ms) * 1000;
+}
+
+/* ---- wait_check.c ---------------------------------------------------------------------------- */
+
+/* Whether this connection has yet to ask for the wait's notifications, or must ask again. */
+bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait);
+/* Registers if necessary, and queries the store. Returns a JOBQ_WAIT_* value that ends the wait, an
+ * error, or 0 if nothing was found. *due_us_out then says when the next work is due. */
+int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t *due_us_out);
+
+/* ---- wait_sleep.c ---------------------------------------------------------------------------- */
+
+/* When a sleep ends even without a notification. INT64_MAX means never. */
+typedef struct {
+    int64_t timeout_at_us; /* the wait times out */
+    int64_t due_us;        /* the next work, such as a delayed job, is due */
+    int64_t next_check_us; /* the store should be queried again */
+} pgsql_timers;
+
+/* Why a sleep has ended. */
+enum {
+    PG_SLEEP_AGAIN,   /* nothing relevant has happened; never returned to wait.c */
+    PG_SLEEP_CHECK,   /* it is time to query the store */
+    PG_SLEEP_WOKEN,   /* the caller's wake_fd is readable */
+    PG_SLEEP_TIMEOUT, /* the wait has timed out */
+    PG_SLEEP_JOBS,    /* work was announced or has become due */
+    PG_SLEEP_CONTROL  /* a change of the control version was announced */
+};
+
+/* Executes LISTEN, unless that was done before or the connection goes through a pooler. */
+int jobq__pgsql_start_listening(pgsql_store *store);
+/* Consumes the notifications that arrived before this wait. Returns whether any concerns it. */
+bool jobq__pgsql_drain_earlier_notifications(pgsql_store *store, const pgsql_wait *wait);
+/* Sleeps until a relevant notification or a timer. Returns a PG_SLEEP_ value or an error. */
+int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers);
+
+/* ---- watch.c: a long list of queues, or NULL, that stays registered for many waits ----------- */
+
+bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch);
+/* Registers the watch if necessary, and finds its queues that have work. */
+int jobq__pgsql_refresh_watch(pgsql_store *store, jobq_watch *watch);
+
+/* ---- empty_queues.c: what the worker's last fetch (exchange) has found ----------------------- */
+
+void jobq__pgsql_remember_empty_queues(pgsql_store *store, const jobq_exchange *exchange,
+                                       int64_t next_delayed_ms);
+/* Whether these queues are still empty, provided that no notification has arrived. */
+bool jobq__pgsql_are_known_empty(const pgsql_store *store, const jobq_wait *params, int64_t now_us);
+
+#endif

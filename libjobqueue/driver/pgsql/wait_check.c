@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Asks the store whether a wait (wait.c) can end: whether an idle worker's queues have work, or
+ * the job that a client awaits has ended.
+ *
+ * The same query registers the connection in the table `listener`. Pushes notify only queues that
+ * have listeners, so they cost no NOTIFY while all workers are busy.
+ */
+#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/wait.h"
+#include "util/clock.h"
+
+enum {
+    REGISTRATION_TTL_MS = 60000,
+    RENEW_MARGIN_US = 35000000 /* renew a registration that expires within this time */
+};
+
+/* A registration outlasts the wait. exchange.c removes it once the worker has been busy for a
+ * second, and sets store->listener_expires_us to 0. */
+bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait)
+{
+    const bool awaits_anything = wait->params->queue_count > 0 || jobq__pgsql_awaits_job(wait);
+
+    if (!store->listening || !awaits_anything)
+        return false;
+    return store->listener_expires_us - jobq__clock_mono_us() < RENEW_MARGIN_US ||
+           store->listener_hash != wait->listener_hash;
+}
+
+static void record_registration(pgsql_store *store, const pgsql_wait *wait)
+{
+    bool is_new = store->listener_expires_us == 0 || store->listener_hash != wait->listener_hash;
+
+    store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
+    store->listener_hash = wait->listener_hash;
+    /* wait.c checks again shortly after registered_us, for pushes that began before it and so sent
+     * no notification. A mere renewal leaves no such gap. */
+    if (is_new)
+        store->registered_us = jobq__clock_mono_us();
+}
+
+/* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist, otherwise 0 or an
+ * error. */
+static int check_job(pgsql_store *store, const pgsql_wait *wait)
+{
+    pgsql_params args = {0};
+    int64_t has_ended = false;
+    int rc;
+
+    if (!jobq__pgsql_awaits_job(wait))
+        return 0;
+    jobq__pgsql_add_text(&args, wait->params->job);
+    rc = jobq__pgsql_run_integers(store, SQL_HAS_ENDED, &args, PG_SAFE_TO_RETRY, &has_ended, 1);
+    return has_ended ? JOBQ_WAIT_JOBS : rc;
+}
+
+/* The result of the stored function poll(). */
+enum {
+    POLL_NOW,          /* the server's time in ms */
+    POLL_READY,        /* whether a job is ready */
+    POLL_NEXT_DELAYED, /* when the next delayed job is due; 0 = never */
+    POLL_ELAPSED_US,   /* how long the query took */
+    POLL_CONTROL_VERSION,
+    POLL_COORDINATE_AT, /* when a worker must next apply limits or advance batches; 0 = never */
+    POLL_COLUMNS
+};
+
+/* Calls the stored function poll(), which also registers this connection if that is necessary.
+ * The "marks" are only an optimization: they tell the index scans of ready and delayed jobs where
+ * to start, in order to skip deleted rows (scan_start.c). */
+static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t due_mark,
+                          int64_t row[POLL_COLUMNS])
+{
+    const bool registering = jobq__pgsql_must_register(store, wait);
+    pgsql_params args = {0};
+    int rc;
+
+    jobq__pgsql_restart_deadline(store);
+    jobq__pgsql_add_array(&args, PG_TEXT,
+                          wait->params->queue_count + (jobq__pgsql_awaits_job(wait) ? 1 : 0));
+    for (size_t i = 0; i < wait->params->queue_count; i++)
+        jobq__pgsql_append_slice(&args, wait->params->queues[i]);
+    if (jobq__pgsql_awaits_job(wait))
+        jobq__pgsql_append_slice(&args, jobq__slice_text(wait->job_key));
+    jobq__pgsql_add_marks(store, &args, wait->params->queues, wait->params->queue_count);
+    jobq__pgsql_add_optional_int(&args, registering, store->listener_key);
+    jobq__pgsql_add_int(&args, REGISTRATION_TTL_MS);
+    jobq__pgsql_add_int(&args, due_mark);
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
+    if (rc < 0)
+        return rc;
+    if (registering)
+        record_registration(store, wait);
+    return 0;
+}
+
+/* Returns the server's time at which a worker is next needed, or 0 for never. */
+static int64_t next_due_ms(const jobq_wait *params, const int64_t row[POLL_COLUMNS])
+{
+    const int64_t delayed_ms = params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
+    const int64_t coordinate_ms = row[POLL_COORDINATE_AT];
+
+    if (coordinate_ms > 0 && (delayed_ms == 0 || coordinate_ms < delayed_ms))
+        return coordinate_ms;
+    return delayed_ms;
+}
+
+/* Queries the store for work, and sets *due_us_out to when more is due. Returns
+ * JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if nothing was
+ * found, or an error. */
+int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t *due_us_out)
+{
+    const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
+    jobq_watch *watch = wait->params->watch; /* set if the worker has very many queues */
+    int64_t row[POLL_COLUMNS], due_ms;
+    int rc = run_poll_query(store, wait, due_mark, row);
+
+    rc = rc ? rc : jobq__pgsql_refresh_watch(store, watch);
+    if (rc < 0)
+        return rc;
+
+    due_ms = next_due_ms(wait->params, row);
+    *due_us_out = jobq__pgsql_to_monotonic_us(due_ms, row[POLL_NOW]);
+    /* Record what the scan of delayed jobs has cost. It only read them, so its mark stays. */
+    jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
+                             row[POLL_NOW]);
+    store->control_version = row[POLL_CONTROL_VERSION];
+    if (row[POLL_READY] || (watch && watch->is_due))
+        return JOBQ_WAIT_JOBS;
+    if (due_ms > 0 && due_ms <= row[POLL_NOW])
+        return JOBQ_WAIT_JOBS;
+
+    /* No job is ready, so those that notifications have announced went to other workers. Cancel the
+     * timers for fetching them (wakeup.c). */
+    store->wakeup_count = 0;
+    return jobq__pgsql_has_control_changed(store, wait->params) ? JOBQ_WAIT_CONTROL
+                                                                : check_job(store, wait);
+}
+
+/* Sets *ready_out to whether one of the queues has a ready job, even a locked one. */
+int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
+                             bool *ready_out)
+{
+    pgsql_params args = {0};
+    int64_t row[POLL_COLUMNS];
+    int rc;
+
+    jobq__pgsql_add_text_array(&args, queues, count);
+    jobq__pgsql_add_marks(store, &args, NULL, 0);
+    jobq__pgsql_add_null(&args, PG_INT8); /* listener_key */
+    jobq__pgsql_add_int(&args, 0);        /* listener_ttl */
+    jobq__pgsql_add_int(&args, 0);        /* due_mark */
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
+    if (rc == 0)
+        *ready_out = row[POLL_READY];
+    return rc;
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Sleeps until a NOTIFY that concerns a wait (wait.c) arrives, or a timer expires.
+ *
+ * If every idle worker reacted to a new job, all but one would fetch in vain. A "wakeup" is a
+ * notification that avoids this by naming one worker (wakeup.c):
+ *
+ * 1. Every worker starts a timer, which expires at once only for the named worker.
+ * 2. That worker's fetch sends an acknowledgement, which cancels the other timers.
+ * 3. If that worker is dead, the next timer expires and another worker fetches the job.
+ */
+#include <poll.h>
+#include <string.h>
+
+#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "driver/pgsql/wait.h"
+#include "driver/watch.h"
+#include "util/clock.h"
+#include "util/platform.h"
+
+int jobq__pgsql_start_listening(pgsql_store *store)
+{
+    if (store->pooled || store->listening)
+        return 0;
+    jobq__pgsql_restart_deadline(store);
+    store->listening = jobq__pgsql_command(store, SQL_LISTEN) == 0;
+    return store->listening ? 0 : jobq__error_code();
+}
+
+/* Returns whether this wait is for the queue or job that a notification names. */
+static bool is_awaited(const pgsql_wait *wait, const char *payload)
+{
+    const jobq_wait *params = wait->params;
+
+    if (payload[0] == PG_JOB_PREFIX)
+        return strcmp(wait->job_key, payload) == 0;
+    if (params->watch) /* a long, sorted list of queues */
+        return jobq__watch_find(params->watch, jobq__slice_text(payload)) < params->watch->count;
+    for (size_t i = 0; i < params->queue_count; i++)
+        if (jobq__slice_equal(params->queues[i], jobq__slice_text(payload)))
+            return true;
+    return false;
+}
+
+typedef struct {
+    bool ready;           /* a job is ready, or the awaited job has ended */
+    bool due_earlier;     /* a new delayed job may be due before the timer */
+    bool control_changed; /* there is a new pause, restart or cancel request */
+} notifications;
+
+/* Consumes the notifications that libpq has received, and returns what they mean for this wait. A
+ * payload's first character is its type. */
+static notifications drain_notifications(pgsql_store *store, const pgsql_wait *wait)
+{
+    notifications seen = {false, false, false};
+    PGnotify *notification;
+
+    while ((notification = PQnotifies(store->conn)) != NULL) {
+        const char *payload = notification->extra;
+
+        if (payload[0] == PG_NOTIFY_CONTROL) {
+            seen.control_changed = true;
+        } else if (payload[0] == PG_NOTIFY_WAKEUP) {
+            if (is_awaited(wait, jobq__pgsql_wakeup_queue(payload + 1)) &&
+                !jobq__pgsql_wakeup_start(store, payload + 1))
+                seen.ready = true; /* there is no room for the timer, so fetch now */
+        } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED) {
+            jobq__pgsql_wakeup_cancel(store, payload + 1);
+        } else if (payload[0] && is_awaited(wait, payload + 1)) {
+            seen.ready |= payload[0] == PG_NOTIFY_READY;
+            seen.due_earlier |= payload[0] == PG_NOTIFY_DELAYED;
+        }
+        PQfreemem(notification);
+    }
+    return seen;
+}
+
+/* Consumes the notifications that arrived before this wait. Returns whether any concerns it. */
+bool jobq__pgsql_drain_earlier_notifications(pgsql_store *store, const pgsql_wait *wait)
+{
+    const notifications seen = drain_notifications(store, wait);
+
+    return seen.ready || seen.due_earlier || seen.control_changed ||
+           jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us();
+}
+
+/* The polled descriptors. The caller makes FD_WAKE readable to end the wait. */
+enum { FD_WAKE, FD_SERVER, FD_COUNT };
+
+static int wait_for_descriptors(const pgsql_store *store, const pgsql_wait *wait,
+                                const pgsql_timers *timers, struct pollfd fds[FD_COUNT])
+{
+    int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
+    int64_t until = jobq__min(timers->next_check_us, timers->due_us);
+
+    until = jobq__min(until, jobq__min(timers->timeout_at_us, wakeup_us));
+    fds[FD_WAKE] = (struct pollfd){.fd = wait->params->wake_fd, .events = POLLIN};
+    fds[FD_SERVER] =
+        (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
+    return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
+}
+
+/* Sleeps until the next event or timer. Returns a PG_SLEEP_ value or an error. */
+static int sleep_once(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers)
+{
+    struct pollfd fds[FD_COUNT] = {{0}};
+    /* Notifications that arrived along with a result do not make the socket readable. */
+    notifications seen = drain_notifications(store, wait);
+    const bool notified = seen.ready | seen.due_earlier | seen.control_changed;
+    int64_t now_us;
+
+    if (!notified && wait_for_descriptors(store, wait, timers, fds) < 0)
+        return jobq__error_wait_failed("postgresql");
+    if (fds[FD_WAKE].revents)
+        return PG_SLEEP_WOKEN;
+    if (fds[FD_SERVER].revents) {
+        if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
+            return jobq__pgsql_connection_error(store, /* in_doubt */ false);
+        seen = drain_notifications(store, wait);
+    }
+    now_us = jobq__clock_mono_us();
+    seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
+    if (seen.ready || now_us >= timers->due_us)
+        return PG_SLEEP_JOBS;
+    if (seen.control_changed && wait->params->control_version)
+        return PG_SLEEP_CONTROL;
+    if (seen.due_earlier || now_us >= timers->next_check_us)
+        return PG_SLEEP_CHECK;
+    return now_us >= timers->timeout_at_us ? PG_SLEEP_TIMEOUT : PG_SLEEP_AGAIN;
+}
+
+int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers)
+{
+    int result;
+
+    do
+        result = sleep_once(store, wait, timers);
+    while (result == PG_SLEEP_AGAIN);
+    return result;
+}
