@@ -15,7 +15,7 @@ enum { RDS_DEFAULT_PORT = 6379 };
     "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
     "~{PREFIX* &{PREFIX*"
 
-/* ---- connections (connect.c) ----------------------------------------------------------------- */
+/* ---- connections (connect.c, handshake.c, open.c) -------------------------------------------- */
 
 /* Call after a write that must not be lost. If the sentinels have replaced the master that
  * acknowledged it, returns JOBQ_EUNKNOWN, which means that the write may or may not be stored. */
@@ -24,6 +24,8 @@ int jobq__redis_confirm_master(rds_store *store);
 int jobq__redis_ensure_connected(rds_store *store);
 /* Calls jobq__redis_ensure_connected, and checks the schema version. */
 int jobq__redis_begin_operation(rds_store *store);
+/* The address in a DSN that names a single server. */
+int jobq__redis_dsn_address(const jobq_driver_config *config, rds_address *out);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
 /* Connects to the server that has `key`, and authenticates. `check_server` also validates the

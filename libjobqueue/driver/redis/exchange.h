@@ -77,6 +77,19 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 /* Sets the result JOBQ_ELEASE for each job that the worker no longer held. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
+/* ---- fetch.c, stream_order.c: choosing the commands that reserve jobs ------------------------ */
+
+/* Pipelines reserve.lua. Returns whether a direct read follows it. */
+bool jobq__redis_add_fetch(const rds_fetch *fetch);
+/* Reads the replies to those commands, and makes any further round trips that are needed. */
+int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly);
+/* Whether any stream is read after the given stream of the given queue. */
+bool jobq__redis_has_lower_stream(const jobq_slice *streams_in_use, size_t queue_count,
+                                  size_t queue, int stream);
+/* Finds the stream that is read last. Returns false if there is none. */
+bool jobq__redis_find_lowest_stream(const jobq_slice *streams_in_use, size_t queue_count,
+                                    size_t *queue_out, uint8_t *stream_out);
+
 /* ---- running_list.c, lease.c: what is needed to recover a dead worker's jobs ----------------- */
 
 /* Pipelines one script per queue to store which jobs are running, and returns the number of

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads the replies with which Redis hands jobs to a worker, and converts them to job records.
- * exchange.c sends the commands. `fetch` holds the progress of one request for jobs:
+ * fetch.c chooses the commands. `fetch` holds the progress of one request for jobs:
  * `fetch->exchange` says how many the worker wants, and its batch `out` receives them.
  *
  * Ready jobs are entries of Redis streams, of which a queue has several for its priorities. They

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs for a worker, in order of queue and priority. exchange.c calls this script, and
+-- Reserves jobs for a worker, in order of queue and priority. fetch.c calls this script, and
 -- reserve.c reads the reply. The main steps are at the end of the file.
 --
 -- The worker gets a lease in each queue from which it takes a job. If it fails to renew the lease

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides which commands reserve a worker's next jobs. exchange.c calls jobq__redis_add_fetch(),
+ * sends the pipeline, and passes the replies to jobq__redis_finish_fetch().
+ *
+ * Ready jobs are in Redis streams, several per queue. They must be taken in order of precedence:
+ * earlier queues first, and then higher priorities. reserve.lua can do all of that, but passing job
+ * bodies through Lua is slow. Each fetch therefore guesses which stream will supply the next jobs
+ * (store->direct), and the next fetch reads that stream with a plain XREADGROUP, the "direct read".
+ * For example, a worker that has just filled its batch from "mail" at priority 0 reads that stream
+ * directly, and reserve.lua only takes the more urgent jobs that have arrived since.
+ *
+ * If the two commands together return too many jobs, a second round trip gives the surplus back. If
+ * they return too few, it reads the streams of lower precedence.
+ *
+ * fetch->exchange is the caller's request, such as `want` jobs. The other fields of `fetch` are the
+ * progress so far, which reserve.c updates from each reply.
+ */
+#include "driver/redis/exchange.h"
+#include "util/error.h"
+
+enum {
+    MIN_DIRECT_BATCH = 2,    /* fewer jobs than this are left to reserve.lua */
+    ASSUMED_BODY_SIZE = 4096 /* sizes a direct read until real jobs have been seen */
+};
+
+/* Adds the worker, the lease length that it requests, and its current lease. Leases are stored per
+ * queue, and reserve.lua copies the current one to a queue that the worker has not used before. */
+static void add_lease_args(rds_store *store, const jobq_exchange *exchange)
+{
+    const rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
+
+    jobq__redis_add_slice(&store->conn, exchange->worker);
+    jobq__redis_add_int(&store->conn, exchange->lease_ms);
+    jobq__redis_add_int(&store->conn, worker ? worker->lease_ms : 0);
+    jobq__redis_add_int(&store->conn, worker ? worker->until_ms : 0);
+}
+
+/* Returns how many more body bytes may be reserved, or 0 for no limit. A limit that is used up is
+ * therefore returned as 1. */
+static size_t remaining_bytes(const rds_fetch *fetch)
+{
+    const size_t limit = fetch->exchange->want_bytes;
+
+    if (limit == 0)
+        return 0;
+    return limit > fetch->bytes ? limit - fetch->bytes : 1;
+}
+
+/* Pipelines reserve.lua for the current range of the worker's queues, from fetch->range_start up to
+ * range_end. On a single server, that is all of them. On a Cluster a script can access only one
+ * queue, so the range is one queue and advances with each round trip. */
+static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_directly)
+{
+    rds_store *store = fetch->store;
+    rds_conn *conn = &store->conn;
+    const jobq_exchange *exchange = fetch->exchange;
+    const size_t range_size = fetch->range_end - fetch->range_start;
+    /* Jobs that were rescued from a dead worker have a limit of their own. */
+    const size_t want_rescued = exchange->want_rescued - fetch->rescued_count;
+    /* The queue of the direct read, as an index into the script's KEYS, which start at 1.
+     * 0 means that there is no direct read. */
+    const int64_t direct_key_index =
+        read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0;
+    const bool wants_status = exchange->status != NULL; /* see read_status_of_later_queues */
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, exchange->queues + fetch->range_start,
+                             range_size, /* argc */ 11);
+    add_lease_args(store, exchange);
+    jobq__redis_add_int(conn, (int64_t)want);
+    jobq__redis_add_int(conn, (int64_t)want_rescued);
+    jobq__redis_add_int(conn, (int64_t)remaining_bytes(fetch));
+    jobq__redis_add_int(conn, direct_key_index);
+    jobq__redis_add_int(conn, store->direct.stream);
+    jobq__redis_add_int(conn, store->started_at_ms); /* when Redis started */
+    jobq__redis_add_int(conn, wants_status);
+}
+
+static void add_direct_read(const rds_fetch *fetch)
+{
+    rds_store *store = fetch->store;
+    rds_conn *conn = &store->conn;
+
+    jobq__redis_begin_command(conn, "XREADGROUP GROUP workers", /* argc */ 6);
+    jobq__redis_add_consumer(store, fetch->exchange->worker);
+    jobq__redis_add_string(conn, "COUNT");
+    jobq__redis_add_int(conn, (int64_t)jobq__redis_direct_read_count(fetch));
+    jobq__redis_add_string(conn, "STREAMS");
+    jobq__redis_add_stream_key(store, fetch->exchange->queues[store->direct.queue],
+                               store->direct.stream);
+    jobq__redis_add_string(conn, ">");
+}
+
+static bool can_read_directly(const rds_fetch *fetch)
+{
+    const rds_direct_stream *direct = &fetch->store->direct;
+    const bool has_same_queues = direct->queue_count == fetch->exchange->queue_count &&
+                                 direct->queues_hash == fetch->queues_hash;
+    const bool is_in_range =
+        direct->queue >= fetch->range_start && direct->queue < fetch->range_end;
+
+    /* script_only is set while a queue has large jobs, or jobs that workers have returned. A plain
+     * read could neither limit the bytes nor let the returned jobs go first. */
+    if (!direct->is_chosen || direct->script_only)
+        return false;
+    return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
+}
+
+/* Pipelines reserve.lua for the missing jobs. Returns whether a direct read follows it. */
+bool jobq__redis_add_fetch(const rds_fetch *fetch)
+{
+    const bool read_directly = can_read_directly(fetch);
+
+    add_reserve_script(fetch, fetch->exchange->want - fetch->count, read_directly);
+    if (read_directly)
+        add_direct_read(fetch);
+    return read_directly;
+}
+
+/* Selects the stream for the next direct read. After a full batch it is the stream of the last job.
+ * Otherwise it is the stream of lowest precedence, so that one round trip covers all streams. */
+static void choose_direct_stream(rds_fetch *fetch)
+{
+    rds_direct_stream *direct = &fetch->store->direct;
+
+    if (fetch->count > 0)
+        direct->body_bytes = (int64_t)(fetch->bytes / fetch->count);
+    else if (!direct->is_chosen)
+        direct->body_bytes = ASSUMED_BODY_SIZE;
+    direct->script_only = fetch->script_only;
+    direct->queue_count = fetch->exchange->queue_count;
+    direct->queues_hash = fetch->queues_hash;
+    if (jobq__redis_has_enough_jobs(fetch)) {
+        direct->is_chosen = true;
+        direct->queue = fetch->last_queue;
+        direct->stream = fetch->last_stream;
+    } else {
+        direct->is_chosen = jobq__redis_find_lowest_stream(
+            fetch->streams_in_use, fetch->exchange->queue_count, &direct->queue, &direct->stream);
+    }
+}
+
+/* Copies the list of each queue's streams out of the replies, which the next round trip frees. */
+static int copy_streams_in_use(rds_fetch *fetch)
+{
+    int rc = 0;
+
+    for (size_t i = fetch->range_start; i < fetch->range_end && rc == 0; i++)
+        rc = jobq__redis_copy_slice(&fetch->store->arena, fetch->streams_in_use[i],
+                                    &fetch->streams_in_use[i]);
+    return rc;
+}
+
+static int reserve_from_lower_streams(rds_fetch *fetch)
+{
+    rds_reply *reply;
+    int rc = copy_streams_in_use(fetch);
+
+    if (rc < 0)
+        return rc;
+    add_reserve_script(fetch, fetch->exchange->want - fetch->count, /* read_directly */ false);
+    rc = jobq__redis_round_trip(fetch->store, &reply, 1, RDS_IDEMPOTENT);
+    return rc ? rc : jobq__redis_read_reserved(fetch, reply);
+}
+
+/* Reads the replies of reserve.lua and the direct read, and then gives back the jobs that are too
+ * many, or reserves those that are missing. */
+static int finish_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
+{
+    const rds_direct_stream *direct = &fetch->store->direct;
+    int rc = jobq__redis_read_reserved(fetch, replies[0]);
+
+    if (rc == 0 && read_directly)
+        rc = jobq__redis_read_direct(fetch, replies[1]);
+    if (rc < 0)
+        return rc;
+    if (fetch->surplus_count) {
+        fetch->exhausted = false; /* the jobs that are given back will be ready */
+        rc = copy_streams_in_use(fetch);
+    }
+    if (jobq__redis_requeue_surplus(fetch) < 0)
+        return jobq__error_code();
+    if (rc == 0 && read_directly && !jobq__redis_has_enough_jobs(fetch) &&
+        jobq__redis_has_lower_stream(fetch->streams_in_use, fetch->range_end, direct->queue,
+                                     direct->stream))
+        rc = reserve_from_lower_streams(fetch);
+    return rc;
+}
+
+static void set_range_to_queue(rds_fetch *fetch, size_t queue)
+{
+    fetch->range_start = queue;
+    fetch->range_end = queue + 1;
+}
+
+/* On a Cluster, reserves from the queues after the first until the worker has enough jobs. */
+static int reserve_from_later_queues(rds_fetch *fetch)
+{
+    rds_reply *replies[2];
+    int rc = 0;
+
+    while (rc == 0 && !jobq__redis_has_enough_jobs(fetch) &&
+           fetch->range_end < fetch->exchange->queue_count) {
+        bool read_directly;
+
+        rc = copy_streams_in_use(fetch);
+        if (rc < 0)
+            return rc;
+        set_range_to_queue(fetch, fetch->range_end);
+        read_directly = jobq__redis_add_fetch(fetch);
+        rc = jobq__redis_round_trip(fetch->store, replies, read_directly ? 2 : 1, RDS_IDEMPOTENT);
+        rc = rc ? rc : finish_queue_range(fetch, replies, read_directly);
+    }
+    if (fetch->range_end < fetch->exchange->queue_count)
+        fetch->exhausted = false; /* the unread queues may have jobs */
+    return rc;
+}
+
+/* On a Cluster, reads the status (whether limits, schedules or flows need processing) of the queues
+ * that the reservation did not reach. They share one round trip, because nothing is reserved from
+ * them. */
+static int read_status_of_later_queues(rds_fetch *fetch)
+{
+    const size_t first = fetch->range_end, end = fetch->exchange->queue_count;
+    rds_reply **replies;
+    int rc;
+
+    for (size_t i = first; i < end; i++) {
+        set_range_to_queue(fetch, i);
+        add_reserve_script(fetch, /* want */ 0, /* read_directly */ false);
+    }
+    rc = jobq__redis_flush(fetch->store, &replies, RDS_IDEMPOTENT);
+    for (size_t i = first; i < end && rc == 0; i++) {
+        set_range_to_queue(fetch, i);
+        rc = jobq__redis_read_reserved(fetch, replies[i - first]);
+    }
+    return rc;
+}
+
+/* Reads the jobs of the first round trip, and makes any further round trips that are needed. */
+int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly)
+{
+    const bool wants_jobs = fetch->exchange->want > 0;
+    int rc = finish_queue_range(fetch, replies, read_directly);
+
+    if (rc == 0 && wants_jobs)
+        rc = reserve_from_later_queues(fetch);
+    if (rc == 0 && wants_jobs)
+        choose_direct_stream(fetch);
+    if (rc != 0 || !fetch->exchange->status)
+        return rc;
+    if (wants_jobs && fetch->count >= fetch->exchange->want)
+        return 0; /* a full batch is not delayed by a round trip for the status */
+    return read_status_of_later_queues(fetch);
+}

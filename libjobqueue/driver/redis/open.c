@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Opens and closes a store, the client for the jobs in one Redis database. Opening only reads and
+ * validates the DSN. The first operation connects (connect.c).
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "driver/redis/redis.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_DATABASE = 1000000 };
+
+static bool is_cluster(const jobq_driver_config *config)
+{
+    return strstr(config->scheme, "-cluster") != NULL;
+}
+
+static bool uses_tls(const jobq_driver_config *config)
+{
+    return strncmp(config->scheme, "rediss", 6) == 0;
+}
+
+static bool is_sentinel(const jobq_driver_config *config)
+{
+    return strstr(config->scheme, "-sentinel") != NULL;
+}
+
+static bool is_unix_socket(const jobq_driver_config *config)
+{
+    return strcmp(config->scheme, "redis+unix") == 0;
+}
+
+/* The database number is the DSN's path. With Sentinel it follows the master name, and with a Unix
+ * socket it is the option db. */
+static int read_database(const jobq_driver_config *config, int *database_out)
+{
+    jobq_slice value = jobq__slice_text(jobq__dsn_option(config, "db"));
+    int64_t database = 0;
+
+    if (is_sentinel(config)) {
+        const char *slash = strchr(config->path.p, '/');
+
+        value = jobq__slice_text(slash ? slash + 1 : NULL);
+    } else if (!is_unix_socket(config) && config->path.n) {
+        value = config->path;
+    }
+    if (value.n &&
+        (!jobq__str_int(value.p, value.n, &database) || database < 0 || database > MAX_DATABASE))
+        return jobq__redis_config_error(
+            "the database is not a number (allowed: redis://host:6379/0)");
+    if (is_cluster(config) && database != 0)
+        return jobq__redis_config_error("a Redis Cluster supports only database 0");
+    *database_out = (int)database;
+    return 0;
+}
+
+static int read_wait_replicas(rds_store *store)
+{
+    const char *value = jobq__dsn_option(store->config, "wait_replicas");
+    int64_t *count = &store->wait_replicas;
+
+    if (!value || (jobq__str_int(value, strlen(value), count) && *count >= 0 && *count <= 100))
+        return 0;
+    return jobq__redis_config_error("wait_replicas is \"%.20s\" (allowed: 0 to 100)", value);
+}
+
+static bool has_tls_options(const jobq_driver_config *config)
+{
+    return config->ca || config->cert || config->key || (config->verify_explicit && config->verify);
+}
+
+static int validate_config(const jobq_driver_config *config)
+{
+    if (config->prefix && !config->prefix[0])
+        return jobq__redis_config_error("the prefix must not be empty");
+    if (has_tls_options(config) && !uses_tls(config))
+        return jobq__redis_config_error(
+            "TLS options were given, but the DSN scheme does not use TLS: use "
+            "rediss://, rediss-sentinel:// or rediss-cluster://");
+    if (!is_sentinel(config) && !is_cluster(config) && config->host.p &&
+        memchr(config->host.p, ',', config->host.n))
+        return jobq__redis_config_error(
+            "the DSN lists several hosts, which requires redis-sentinel:// "
+            "or redis-cluster://");
+    if (is_unix_socket(config) && config->path.n == 0)
+        return jobq__redis_config_error(
+            "the DSN has no socket path: use redis+unix:///run/redis.sock");
+    return 0;
+}
+
+int jobq__redis_open(const jobq_driver_config *config, void **store_out)
+{
+    rds_store *store = jobq__zalloc(sizeof(*store));
+    int rc;
+
+    if (!store)
+        return jobq__error_nomem();
+
+    store->config = config;
+    store->conn.fd = store->finished_reader.conn.fd = -1;
+    /* This builds the start of all key names in the buffer store->base. */
+    jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
+    rc = store->base.failed ? jobq__error_nomem() : validate_config(config);
+    if (rc == 0 && uses_tls(config))
+        rc = jobq__redis_tls_settings_new(config, &store->tls);
+    if (rc == 0 && is_sentinel(config))
+        rc = jobq__redis_sentinels_open(config, store->tls, &store->sentinel);
+    rc = rc ? rc : read_database(config, &store->database);
+    rc = rc ? rc : read_wait_replicas(store);
+    if (rc == 0 && is_cluster(config))
+        rc = jobq__redis_cluster_open(store);
+    if (rc < 0)
+        jobq__redis_close(store);
+    else
+        *store_out = store;
+    return rc;
+}
+
+/* This is safe in a forked child, because it sends nothing to the server. */
+void jobq__redis_close(void *handle)
+{
+    rds_store *store = handle;
+
+    if (!store)
+        return;
+    jobq__redis_free_conn(&store->conn);
+    jobq__redis_free_conn(&store->finished_reader.conn);
+    jobq__redis_waiter_free(store->waiter);
+    jobq__redis_watcher_free(store->watcher);
+    jobq__redis_sentinels_free(store->sentinel);
+    jobq__redis_free_local_workers(&store->local);
+    jobq__redis_cluster_free(store->cluster);
+    jobq__redis_tls_settings_free(store->tls);
+    jobq__buf_free(&store->base);
+    jobq__buf_free(&store->scratch);
+    jobq__arena_free(&store->arena);
+    jobq__free(store);
+}
+
+/* Reads the address of a single server from the DSN. For a Unix socket, the port is 0 and the host
+ * is the absolute path. */
+int jobq__redis_dsn_address(const jobq_driver_config *config, rds_address *out)
+{
+    const char *host;
+    bool needs_slash = false;
+
+    if (is_unix_socket(config)) {
+        host = config->path.p;
+        needs_slash = host[0] != '/';
+        out->port = 0;
+    } else {
+        host = config->host.n ? config->host.p : "127.0.0.1";
+        out->port = config->port ? config->port : RDS_DEFAULT_PORT;
+    }
+    if (strlen(host) >= sizeof(out->host) - 1)
+        return jobq__redis_config_error("the host name is too long (allowed: 254 bytes)");
+    snprintf(out->host, sizeof(out->host), "%s%s", needs_slash ? "/" : "", host);
+    return 0;
+}
