@@ -10,9 +10,11 @@
 """
 from . import _client_libraries  # noqa: F401 - must precede every import of _core
 from . import console
+from . import steps  # noqa: F401 - adds the step methods to Job
 from ._arguments import register_type
 from ._core import Job, version as __version__
 from ._secret import Secret
+from ._steps.step import Step
 from .dashboard import Dashboard
 from .errors import (
     ActionIncomplete,
@@ -47,7 +49,6 @@ from .handles import JobHandle
 from .pools import check_pools, run_pools
 from .queue import Queue
 from .records import Event, FlowInfo, JobInfo, State, Stats, StepInfo
-from .steps import Step
 from .tasks import Task, set_default, task
 from .worker import Worker
 

@@ -44,6 +44,8 @@ from ._reporting import (
 )
 from ._runner import Callback
 from ._signals import getsignal
+from ._steps.concurrency import has_running_steps, let_running_steps_finish, with_branches
+from ._steps.run import check_undos, has_failed_undo, take_retried_error
 from ._tracing import sentry_scope
 from ._transactions import Rollback, uncommitted
 from .errors import (
@@ -57,14 +59,6 @@ from .errors import (
     Suspended,
 )
 from .records import Event, JobInfo
-from .steps import (
-    check_undos,
-    has_failed_undo,
-    has_running_steps,
-    let_running_steps_finish,
-    take_retried_error,
-    with_branches,
-)
 from .tasks import Task, as_handler, split_options
 
 if TYPE_CHECKING:

@@ -140,9 +140,9 @@ class Branches:
     def __init__(self, running_steps: set[asyncio.Future[None]]) -> None:
         self.root_failures: set[int] = set()  # the `failures` of the handler's own branch
         self.unfinished: set[_Branch] = set()  # without the handler's own
-        self.is_undoing = False  # whether this run only serves to reach an undo; set by steps.py
+        self.is_undoing = False  # whether this run only serves to reach an undo; set by _steps
         self._is_tracked = False
-        self._running_steps = running_steps  # steps.py keeps this set up to date
+        self._running_steps = running_steps  # _steps/concurrency.py keeps this set up to date
         self._delayed: dict[asyncio.Event, _DelayedError] = {}  # setting the event ends the delay
         self._idle_seconds = 0.0
         self._timer: asyncio.TimerHandle | None = None

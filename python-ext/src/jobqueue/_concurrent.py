@@ -25,7 +25,7 @@ from . import _core, _job_log, _signals
 from ._attempt import Attempt
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_open_transaction
-from .steps import let_running_steps_finish
+from ._steps.concurrency import let_running_steps_finish
 
 if TYPE_CHECKING:
     from .worker import Worker

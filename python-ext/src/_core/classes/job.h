@@ -51,7 +51,7 @@ typedef struct {
     /* The state of this run. Each may be NULL. */
     PyObject *outcome;    /* once it is final: the tuple (outcome, delay in ms or -1 for none) */
     PyObject *cleanups;   /* the list of callables that were passed to Job.defer() */
-    PyObject *step_state; /* what jobqueue/steps.py tracks, as Job._run */
+    PyObject *step_state; /* what jobqueue/_steps/run.py tracks, as Job._run */
     PyObject *worker;     /* the native Worker while it runs the job */
 
     core_queue *queue; /* the Queue that the job belongs to */

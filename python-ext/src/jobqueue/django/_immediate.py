@@ -24,8 +24,11 @@ from django.utils.module_loading import import_string
 from .._callbacks import await_result, is_awaitable
 from .._core import decode, encode
 from .._reporting import class_name, describe_error, log_exception, may_retry, ungrouped
+from .._steps.outcome import Outcome
+from .._steps.run import Run
+from .._steps.step import Step
 from ..errors import StepError, UndoFailed
-from ..steps import Step, StepMethods, _Outcome, _Run
+from ..steps import StepMethods
 from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
 from ._results import new_result, update
@@ -74,17 +77,17 @@ for _package in packages:
     _package.signals.task_finished.connect(_finish_task)
 
 
-def _done_with(value: Any) -> _Outcome:
+def _done_with(value: Any) -> Outcome:
     """Returns the outcome of a successful step.
 
     The value is encoded and decoded, so that the task gets the same types as in a worker.
     """
-    return _Outcome("done", value=decode(encode(value)))
+    return Outcome("done", value=decode(encode(value)))
 
 
 class _PendingUndo(NamedTuple):
     step: Step[Any]
-    outcome: _Outcome  # gives the undo the step's idempotency key and result
+    outcome: Outcome  # gives the undo the step's idempotency key and result
 
 
 class ImmediateJob(StepMethods):
@@ -93,10 +96,10 @@ class ImmediateJob(StepMethods):
     StepMethods provides the public methods, such as step(). They call the private methods below,
     which a real Job implements in C. For example, step("charge", function) does this:
 
-    1. It calls _step_begin(). The returned _Outcome has the state "running", which means that the
+    1. It calls _step_begin(). The returned Outcome has the state "running", which means that the
        function must be called, and a handle, the number that identifies the step from then on.
     2. It calls the function.
-    3. It calls _step_done() or _step_failed(), whose _Outcome says what to return or raise.
+    3. It calls _step_done() or _step_failed(), whose Outcome says what to return or raise.
 
     The methods ignore the parameters that only matter to a store, such as options for retries.
     """
@@ -107,7 +110,7 @@ class ImmediateJob(StepMethods):
     def __init__(self, id: str, alias: str) -> None:
         self.id = id
         self._alias = alias  # the backend's name in settings.TASKS
-        self._run = _Run()  # the state that StepMethods keeps during an attempt
+        self._run = Run()  # the state that StepMethods keeps during an attempt
         # Blocking calls of an async task must use the thread that has Django's transaction.
         self._run.in_thread = lambda call: sync_to_async(call)()
         self._handles = itertools.count()
@@ -120,9 +123,9 @@ class ImmediateJob(StepMethods):
             "jobqueue.django.testing.job_tester() and its run_immediately()"
         )
 
-    def _step_begin(self, name: str, options: Any, undoable: Step[Any] | None) -> _Outcome:
+    def _step_begin(self, name: str, options: Any, undoable: Step[Any] | None) -> Outcome:
         """`undoable` is the step if it has an undo, and otherwise None."""
-        begun = _Outcome("running", handle=next(self._handles), key=str(uuid.uuid4()))
+        begun = Outcome("running", handle=next(self._handles), key=str(uuid.uuid4()))
         if undoable:
             self._undos[begun.handle] = _PendingUndo(undoable, begun._replace(state="undo"))
         return begun
@@ -133,23 +136,23 @@ class ImmediateJob(StepMethods):
             with_result = outcome._replace(has_result=True, result=result)
             self._undos[handle] = _PendingUndo(step, with_result)
 
-    def _step_done(self, handle: int, value: Any) -> _Outcome:
+    def _step_done(self, handle: int, value: Any) -> Outcome:
         # The undo gets its own copy of the value, because the task may change the returned one.
         self._save_result_for_undo(handle, _done_with(value).value)
         return _done_with(value)
 
-    def _step_checkpoint(self, handle: int, value: Any) -> _Outcome:
+    def _step_checkpoint(self, handle: int, value: Any) -> Outcome:
         return _done_with(value)
 
-    def _step_done_without_result(self, handle: int, reason: bytes) -> _Outcome:
-        return _Outcome("done", error_message=reason.decode())
+    def _step_done_without_result(self, handle: int, reason: bytes) -> Outcome:
+        return Outcome("done", error_message=reason.decode())
 
-    def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> _Outcome:
+    def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> Outcome:
         self._has_failed_step = True
         if handle in self._undos:  # whether or not the task catches the failure
             self._run_undo(self._undos.pop(handle))
         error_class, message, location, trace = (text.decode() for text in error_texts)
-        return _Outcome(
+        return Outcome(
             "failed",
             handle=handle,
             has_value=True,
@@ -160,17 +163,17 @@ class ImmediateJob(StepMethods):
             error_trace=trace,
         )
 
-    def _sleep(self, name: str, seconds: Any) -> _Outcome:
-        return _Outcome("done")
+    def _sleep(self, name: str, seconds: Any) -> Outcome:
+        return Outcome("done")
 
     def _wait_for(self, names: Any, timeout: Any) -> Any:
         self._has_failed_step = True
-        return _Outcome("timed_out"), 0  # the index of the signal in `names`, unused here
+        return Outcome("timed_out"), 0  # the index of the signal in `names`, unused here
 
-    def _commit(self) -> _Outcome:
+    def _commit(self) -> Outcome:
         """Makes the steps so far final, so that a later failure does not undo them."""
         self._undos.clear()
-        return _Outcome("done")
+        return Outcome("done")
 
     def _run_undos(self) -> None:
         """Runs the pending undos, newest first. Raises UndoFailed at the first one that fails."""
@@ -221,9 +224,9 @@ class ImmediateJob(StepMethods):
             begun = self._step_begin(name, options, undoable)
             self._save_result_for_undo(begun.handle, children)
         failures = (child for child in children if child.state == "failed")
-        return next(failures, _Outcome("done")), children
+        return next(failures, Outcome("done")), children
 
-    def _run_child(self, message: Any) -> _Outcome:
+    def _run_child(self, message: Any) -> Outcome:
         child: Any = ImmediateJob(str(uuid.uuid4()), self._alias)
         try:
             return _done_with(child._run_task(message))
@@ -232,7 +235,7 @@ class ImmediateJob(StepMethods):
             reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
             class_and_message = describe_error(error)[:2]
             text = ": ".join(class_and_message)
-            return _Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
+            return Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
 
     def _run_task(self, message: Any) -> Any:
         """Runs a task as this job and returns its result. An uncaught StepError runs the undos."""

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: MIT
+"""The durable steps that wait, such as job.sleep() and job.wait_for() (see jobqueue/steps.py).
+
+No process blocks during the wait. The step raises Suspended, which ends this run of the handler.
+When the wait is over, the handler runs again from the top, and the same step returns.
+
+job._sleep() and the other private methods of Job call the C library, which stores the steps.
+"""
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
+
+from .._annotations import Scope
+from .._arguments import Conversion
+from .._core import Job
+from ..errors import SignalTimedOut, StepError, Suspended
+from ..queue import Seconds
+from .concurrency import counted_as_running, wait_before_raising
+from .outcome import outcome_or_suspend
+from .preconditions import check_may_begin
+from .run import Run, begin_in_branch
+from .step import Step, aexecute, execute, in_seconds
+
+
+class Wait(NamedTuple):
+    """A step that suspends the job: a sleep, a wait for a signal, or a call of child jobs.
+
+    `begin` makes the blocking call of the C library. `finish` turns the reply into the step's
+    result, or raises. `undoable` is set only for a call of child jobs that has an undo, which runs
+    between the two if the reply asks for it.
+    """
+
+    job: Job
+    name: str
+    begin: Callable[[], Any]
+    finish: Callable[[Any], Any]
+    undoable: Step[Any] | None = None
+
+    def run(self) -> Any:
+        begun = begin_in_branch(self.job, self.begin)
+        return self.finish(execute(self.undoable, begun) if self.undoable else begun)
+
+    async def arun(self) -> Any:
+        run = Run.of(self.job)
+        overlaps_other_wait = run.active_waits > 0
+
+        def begin() -> Any:
+            # A job can wait for only one thing at a time. If another wait has just suspended it,
+            # _reject_wait() raises and makes the job fail permanently.
+            if overlaps_other_wait and self.job.is_suspended() and not self.job.is_undoing():
+                self.job._reject_wait(self.name)
+            return begin_in_branch(self.job, self.begin)
+
+        run.active_waits += 1
+        try:
+            begun = await run.in_thread(begin)
+            if self.undoable:
+                with counted_as_running(self.job):
+                    begun = await aexecute(self.undoable, begun)
+            return self.finish(begun)
+        except (Suspended, StepError) as error:
+            await wait_before_raising(self.job, error)
+            # In gather(asleep(...), asleep(...)), the second begin() may still be queued in the
+            # thread. Waiting for an empty call behind it lets it be rejected before the run ends.
+            await run.in_thread(lambda: None)
+            raise
+        finally:
+            run.active_waits -= 1
+
+
+def sleep_step(job: Job, name: str, options: dict[str, Any], seconds: Seconds) -> Wait:
+    check_may_begin(job, name, options)
+    begin = functools.partial(job._sleep, name, not_negative(seconds))
+    return Wait(job, name, begin, functools.partial(outcome_or_suspend, name))
+
+
+def signal_step(
+    job: Job, signals: Iterable[str], options: dict[str, Any], timeout: Seconds | None, type: Any
+) -> Wait:
+    """Returns a Wait whose result is the name and value of the first of the signals to arrive."""
+    if isinstance(signals, str) or not (names := list(signals)):
+        raise ValueError(f"names: expected a list of at least one signal name, got {signals!r}")
+    if isinstance(signals, set | frozenset):  # its order differs between processes
+        names.sort()
+    check_may_begin(job, names[0], options)
+    subject = "signal " + " or ".join(f'"{name}"' for name in names)
+    conversion = Conversion(subject, "value", type, Scope(Step))
+
+    def finish(reply: Any) -> Any:
+        fields, signal_index = reply
+        outcome = outcome_or_suspend(names[0], fields)
+        if outcome.state == "timed_out":
+            Run.of(job).branches.note_failure(outcome.handle)
+            raise SignalTimedOut(f"the {subject} did not arrive in time")
+        return names[signal_index], conversion.decode(outcome.value)
+
+    return Wait(job, names[0], lambda: job._wait_for(names, not_negative(timeout)), finish)
+
+
+def not_negative(duration: Any) -> Any:
+    """Replaces a negative duration by 0.
+
+    A handler may pass `deadline - now`, which is negative in a run after the deadline.
+    """
+    seconds = in_seconds(duration)
+    return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration
