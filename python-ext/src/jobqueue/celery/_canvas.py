@@ -21,8 +21,9 @@ from .._named_arguments import is_celery_signature
 from ..records import JobInfo
 from ._call import HIDDEN, REPRS, Call, inherit_tags
 from ._inheritance import Inheritance, find_chord, read_chord
+from ._message import Message
+from ._push import MAPS
 from ._revocation import job_ids
-from ._transport import MAPS, Message
 
 _CONTAINERS = "celery.chain", "celery.chord", "celery.group"
 _UNKNOWN_RESULT = object()  # stands for the previous task's result, which Celery passes first

@@ -20,7 +20,7 @@ from typing import Any
 from ..records import JobInfo
 from ._canvas import FutureJob, embedded_jobs
 from ._inheritance import CHORD_PREFIX, forget_result
-from ._transport import FRAMEWORK, MAPS
+from ._push import FRAMEWORK, MAPS
 
 # The store keeps summaries for at least this long, unless a queue exceeds its history_size.
 _SUMMARY_SECONDS = 7 * 24 * 3600

@@ -4,7 +4,7 @@
 
 CeleryWorker registers a TaskHandler for each task. For each job, it does this:
 
-1. It builds Celery's Request from the message in the job's payload (see _transport.py).
+1. It builds Celery's Request from the message in the job's payload (see _message.py).
 2. It skips a task that is revoked, has expired or must wait for its rate limit.
 3. It calls trace_task(), Celery's "tracer". That runs the task with its hooks and signals, stores
    the result, and publishes a retry or the next tasks of a canvas.
@@ -41,10 +41,11 @@ from ._call import HIDDEN, Call
 from ._failure import is_already_reported, report_failure
 from ._inheritance import Parent
 from ._masking import BackendMasking
+from ._message import Message, read_envelope, was_retried_manually
+from ._push import job_group
 from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
-from ._transport import Message, job_group, read_envelope, was_retried_manually
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker

@@ -28,9 +28,9 @@ from kombu.serialization import prepare_accept_content
 from kombu.utils.functional import maybe_list
 
 from ..records import JobInfo
+from ._message import Message, read_envelope
 from ._revocation import job_ids
 from ._settings import node_name
-from ._transport import Message, read_envelope
 
 COMMANDS = "ping active reserved scheduled query_task registered active_queues stats".split()
 _PAGE_SIZE = 200

@@ -23,8 +23,9 @@ from kombu.utils import json
 
 from .._reporting import log
 from ._call import HIDDEN, REPRS, Call
+from ._message import with_queue
+from ._push import push
 from ._revocation import job_ids
-from ._transport import push, with_queue
 
 CHECK_SECONDS = 10
 _REPEAT_SECONDS = 60  # the pause after a warning of tasks, or after repeated errors

@@ -52,7 +52,7 @@ class TaskRun:
 
     def revise(self, payload: dict[str, Any], options: dict[str, Any]) -> None:
         """Sets the payload and push options of the job's next attempt."""
-        # This count lets _transport.Message tell the retry's first delivery from a redelivery.
+        # This count lets _message.Message tell the retry's first delivery from a redelivery.
         payload = {**payload, "earlier_runs": self.job.attempt + self.job.releases}
         self.job._revise((self.job.name, payload, options))
         self.retry_at = options["at"].timestamp() if "at" in options else 0

@@ -14,14 +14,11 @@ _run_one() runs a single task, without a Node. `self._core` is the worker of the
 """
 from __future__ import annotations
 
-import math
 import multiprocessing
 import os
 import signal
 import socket
-import sys
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 from celery import signals
@@ -32,15 +29,13 @@ from kombu.asynchronous.timer import Timer
 from .._reporting import log
 from ..errors import StoreError
 from ..records import Event, JobInfo
-from ..tasks import find_tasks
 from ..worker import Worker
 from . import _settings
-from ._beat import Scheduler, job_name
 from ._erasure import note_result_backend
-from ._handler import TaskHandler
-from ._node import Node, find_step_errors
+from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
-from ._transport import rate_limit_group
+from ._rate_limits import remove_former_rate_limits, store_rate_limits
+from ._registration import register_application
 
 
 class CeleryWorker(Worker):
@@ -152,52 +147,17 @@ class CeleryWorker(Worker):
         return [queue.name for queue in self.app.amqp.queues.consume_from.values()]
 
     def _register_tasks(self) -> None:
-        """Registers the tasks and schedules once. Raises ValueError for unsupported features."""
         if self._has_registered_tasks:
             return
-        errors = list(_settings.find_errors(self.app, self.pool_cls, self._runs_beat))
-        errors += find_step_errors(self.app)
-        if not errors and self._runs_beat:
-            errors = self._register_schedules()
-        if errors:
-            raise ValueError("\n  ".join(["jobqueue cannot run this Celery application:", *errors]))
-        self._register_celery_tasks()
-        self._register_jobqueue_tasks()
+        register_application(self, self._runs_beat)
         self._has_registered_tasks = True
-
-    def _register_celery_tasks(self) -> None:
-        for name, task in sorted(self.app.tasks.items()):
-            handler = TaskHandler(self, task)
-            timeout = float(task.time_limit) if task.time_limit else None
-            # Celery does not deliver a task again after a timeout if it has acknowledged it.
-            is_final = task.acks_on_failure_or_timeout or not task.acks_late
-            self.handle(
-                name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
-            )
-
-    def _register_jobqueue_tasks(self) -> None:
-        """Registers the functions with @jobqueue.task in Celery's task modules."""
-        names = {handler.name for handler in self._handlers}
-        modules = filter(None, map(sys.modules.get, sorted(self.app.loader.task_modules)))
-        self.register(*(task for task in find_tasks(modules) if task.name not in names))
-
-    def _register_schedules(self) -> list[str]:
-        """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
-        errors, scheduler = [], Scheduler(self.app)
-        for key, entry in sorted(scheduler.schedule.items()):
-            try:
-                self.handle(job_name(entry), partial(scheduler.run_entry, entry))
-                self._core.schedule((job_name(entry), None, {}), scheduler.options_of(entry))
-            except ValueError as error:
-                errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
-        return errors
 
     def _store_settings(self, queues: list[str]) -> None:
         """Saves the rate limits in the store, and notes there whether a result backend exists."""
         try:
-            self._store_rate_limits(queues)
+            store_rate_limits(self.app, self.queue, queues)
             note_result_backend(self.app)
-            self._remove_former_rate_limits(queues)
+            remove_former_rate_limits(self.app, self.queue, queues)
         except StoreError:
             self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
 
@@ -207,27 +167,6 @@ class CeleryWorker(Worker):
             self._store_settings(queues)
         else:
             self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
-
-    def _store_rate_limits(self, queues: list[str]) -> None:
-        """Saves each task's rate_limit as a limit of `rate` starts in `per` seconds.
-
-        Celery spaces the starts evenly. To avoid bursts, `rate` covers only a tenth of a second,
-        rounded up: "100/s" becomes 10 in 0.1 seconds, and "6/m" becomes 1 in 10 seconds.
-        """
-        for name, task in self.app.tasks.items():
-            if per_second := _settings.starts_per_second(task):
-                rate = math.ceil(per_second / 10)
-                for queue in queues:
-                    self.queue.limit(
-                        queue, rate_limit_group(name), rate=rate, per=rate / per_second
-                    )
-
-    def _remove_former_rate_limits(self, queues: list[str]) -> None:
-        groups = {rate_limit_group(n) for n, task in self.app.tasks.items() if not task.rate_limit}
-        for queue in queues:
-            for limit in self.queue.limits(queue):
-                if limit["group"] in groups:
-                    self.queue.remove_limit(queue, limit["group"])
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         if info.name not in self.app.tasks:  # Celery logs the end of its tasks

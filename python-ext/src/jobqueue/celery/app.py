@@ -16,8 +16,9 @@ from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
 from ._control import Control
 from ._erasure import Eraser
+from ._push import FRAMEWORK
 from ._settings import open_store, starts_per_second
-from ._transport import FRAMEWORK, Transport, push_flags
+from ._transport import Transport, push_flags
 
 if TYPE_CHECKING:
     from celery import Celery as _Base

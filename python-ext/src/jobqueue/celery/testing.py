@@ -16,7 +16,7 @@ from .. import testing
 from .._attempt import Attempt
 from .._core import OUTCOME_FAILED
 from ..records import JobInfo
-from ._transport import Message
+from ._message import Message
 from ._worker import CeleryWorker
 
 

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Pushes a Celery task message as a job that has the task's name.
+
+A message consists of the serialized `body` and the `envelope`, which has its headers and
+properties. `call` has the task's arguments and canvas as they were before serialization.
+
+A job's group is a key to which limits apply, and is unrelated to Celery's group().
+"""
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime
+from typing import Any
+
+from celery.exceptions import ImproperlyConfigured
+from celery.utils.time import maybe_make_aware
+
+from ..errors import DuplicateJob
+from ._call import Call, has_hidden_arguments
+from ._inheritance import (
+    CHORD_UNLOCK,
+    TAGS,
+    Inheritance,
+    add_chord_member,
+    current_parent,
+    find_chord,
+    format_origin,
+)
+from ._message import build_payload, with_queue
+from ._rate_limits import rate_limit_group
+from ._retry import TaskRun, current_run
+from ._revocation import is_revoked, job_ids
+from ._settings import job_priority
+
+FRAMEWORK = "celery"  # tells Queue.forget() that a job needs the hooks in _erasure.py
+MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
+
+
+def push(
+    app: Any,
+    queue: str,
+    body: Any,
+    envelope: dict[str, Any],
+    call: Call,
+    id_was_known: bool = False,
+    rate_limited: bool = False,
+) -> None:
+    """Stores a task message. As in Celery, it runs even if another message has its task id."""
+    headers = envelope["headers"]
+    name = headers["task"]
+    envelope = with_queue(envelope, queue)
+    payload = build_payload(call, body, envelope, id_was_known, rate_limited)
+    options = _build_options(app, queue, body, envelope, rate_limited)
+
+    run = current_run.get()  # the task that is running, if any
+    if run and run.is_retry(headers):
+        # A retry reuses the running job. Another queue, or a second retry(), needs a new job.
+        is_first_retry_call = run.retry_at is None
+        if queue == run.job.queue and is_first_retry_call:
+            _retry_running_job(run, payload, options)
+            return
+        options["context"] = {"retry_of": run.job.id}
+
+    if context := _build_erasure_context(call, body, headers):
+        options["context"] = {**options.get("context", {}), **context}
+
+    # Revocations expire. A task that is already revoked is therefore delivered at once, so that a
+    # worker discards it while the revocation still exists.
+    if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
+        del options["at"]
+
+    _push_with_free_id(app, headers["id"], name, payload, options)
+
+
+def _build_options(
+    app: Any, queue: str, body: Any, envelope: dict[str, Any], rate_limited: bool
+) -> dict[str, Any]:
+    """Translates the message's headers and properties to options of Queue.push()."""
+    headers = envelope["headers"]
+    options: dict[str, Any] = {
+        "queue": queue,
+        "group": job_group(headers, rate_limited),
+        "priority": job_priority(app, queue, envelope["properties"]["priority"]),
+    }
+    if TAGS in headers:
+        options["tags"] = headers[TAGS]
+    if has_hidden_arguments(body, headers):
+        options["sensitive"] = ["body", "envelope"]  # operators do not see these keys
+    if hard_limit := (headers.get("timelimit") or [None])[0]:  # the header is [hard, soft]
+        options["timeout"] = float(hard_limit)
+    if headers.get("eta"):
+        options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
+    return options
+
+
+def job_group(headers: dict[str, Any], rate_limited: bool) -> str | None:
+    """Returns the group of the task's rate_limit, or else the one that the caller named, if any."""
+    name: str = headers["task"]
+    group: str | None = headers.get("jobqueue_group")
+    if rate_limited and group:
+        raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
+    return rate_limit_group(name) if rate_limited else group
+
+
+def _retry_running_job(run: TaskRun, payload: dict[str, Any], options: dict[str, Any]) -> None:
+    """Makes the message the running job's next attempt, so that the task keeps one history."""
+    current_group = job_group(run.headers, run.job.payload["rate_limited"])
+    if options["group"] == current_group:
+        # Setting the same group again would cost the job its place in the group's order.
+        del options["group"]
+    run.revise(payload, options)
+
+
+def _push_with_free_id(
+    app: Any, task_id: Any, name: str, payload: dict[str, Any], options: dict[str, Any]
+) -> None:
+    """Tries the job ids that revoke() looks for, TASK_ID and TASK_ID:retry, then a random one."""
+    for id in job_ids(task_id):
+        with suppress(DuplicateJob):
+            app.queue.push(name, payload, id=id, **options)
+            return
+    app.queue.push(name, payload, **options)
+
+
+def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
+    """Returns the metadata that Queue.forget() needs to erase all tasks of one person.
+
+    $origin     the id and hashed arguments of the task that published this one
+    $container  the task only calls or publishes other tasks
+    $eraser     the message contains signatures of other tasks, in its canvas or its arguments
+    $chord      the id of the chord that waits for the task
+    """
+    context = {"$origin": call.origin} if call.origin else {}
+    # Every serialized signature has this key, so a text search finds one without decoding.
+    signature_key = "subtask_type" if isinstance(body, str) else b"subtask_type"
+    is_container = headers["task"] in MAPS or headers["task"] == CHORD_UNLOCK
+    if is_container:
+        context["$container"] = "1"
+    if is_container or any(call.canvas.values()) or signature_key in body:
+        context["$eraser"] = FRAMEWORK
+        if chord := find_chord(headers, call.args, call.canvas):
+            context["$chord"] = chord.id
+    return context
+
+
+def note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
+    """If the task is a new member of a chord, updates what the chord's body will inherit.
+
+    If every member has user_id=42, for example, erasing that user must also find the body. The body
+    therefore inherits the tags and hashed arguments that all members share.
+    """
+    headers, parent = envelope["headers"], current_parent.get()
+    chord = find_chord(headers, call.args, call.canvas)
+    # A member's retry, its replacement and the rest of its chain all name the same chord again.
+    continues_member = chord and parent and parent.chord and parent.chord.id == chord.id
+    if chord and not continues_member:
+        # "member" is a placeholder for the job id, which add_chord_member() ignores.
+        origin = format_origin(app, "member", call.arguments(envelope), call.origin)
+        add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))

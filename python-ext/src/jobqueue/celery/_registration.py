@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: MIT
+"""Registers the tasks and the beat_schedule of a Celery application with a jobqueue worker."""
+from __future__ import annotations
+
+import sys
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ..tasks import find_tasks
+from . import _settings
+from ._beat import Scheduler, job_name
+from ._handler import TaskHandler
+from ._node import find_step_errors
+
+if TYPE_CHECKING:
+    from ._worker import CeleryWorker
+
+
+def register_application(worker: CeleryWorker, runs_beat: bool) -> None:
+    """Raises ValueError if the application uses features that jobqueue does not support.
+
+    `runs_beat` means that the worker takes the place of `celery beat`.
+    """
+    errors = list(_settings.find_errors(worker.app, worker.pool_cls, runs_beat))
+    errors += find_step_errors(worker.app)
+    if not errors and runs_beat:
+        errors = _register_schedules(worker)
+    if errors:
+        raise ValueError("\n  ".join(["jobqueue cannot run this Celery application:", *errors]))
+    _register_celery_tasks(worker)
+    _register_jobqueue_tasks(worker)
+
+
+def _register_celery_tasks(worker: CeleryWorker) -> None:
+    for name, task in sorted(worker.app.tasks.items()):
+        handler = TaskHandler(worker, task)
+        timeout = float(task.time_limit) if task.time_limit else None
+        # Celery does not deliver a task again after a timeout if it has acknowledged it.
+        is_final = task.acks_on_failure_or_timeout or not task.acks_late
+        worker.handle(
+            name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
+        )
+
+
+def _register_jobqueue_tasks(worker: CeleryWorker) -> None:
+    """Registers the functions with @jobqueue.task in Celery's task modules."""
+    names = {handler.name for handler in worker._handlers}
+    modules = filter(None, map(sys.modules.get, sorted(worker.app.loader.task_modules)))
+    worker.register(*(task for task in find_tasks(modules) if task.name not in names))
+
+
+def _register_schedules(worker: CeleryWorker) -> list[str]:
+    """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
+    errors, scheduler = [], Scheduler(worker.app)
+    for key, entry in sorted(scheduler.schedule.items()):
+        try:
+            worker.handle(job_name(entry), partial(scheduler.run_entry, entry))
+            worker._core.schedule((job_name(entry), None, {}), scheduler.options_of(entry))
+        except ValueError as error:
+            errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
+    return errors
