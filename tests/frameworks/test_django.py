@@ -544,7 +544,7 @@ def test_every_connection_of_the_worker_is_checked(project, configured, expected
 def test_a_server_may_reject_the_connection_check(project):
     project.run(
         """
-        from jobqueue.django._worker import _enable_connection_check
+        from jobqueue.django._worker_connections import _enable_connection_check
 
         def reject(execute, sql, *arguments):
             return execute("SET client_connection_check_interval = -1", *arguments)

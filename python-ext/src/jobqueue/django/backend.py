@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The backend for django.tasks: its settings, enqueueing, results and system checks.
+"""The backend for django.tasks: it enqueues tasks as jobs and reads their results.
 
 The store is the database that holds the jobs. A flow is a batch, chain or graph of jobs. A native
 task is one declared with @jobqueue.task instead of Django's @task.
@@ -12,20 +12,18 @@ import uuid
 from collections.abc import Callable
 from typing import Any
 
-from django.apps import apps
-from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
-from .._core import drivers
 from ..queue import Queue
 from ..worker import Worker
 from ._api import BaseTaskBackend, packages, tasks
+from ._checks import check_backend
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._memory_queue import MemoryQueue
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
-from ._settings import checked_entry, setting
+from ._settings import checked_entry
 from ._task_options import TaskOptions, has_options
 from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
@@ -129,8 +127,6 @@ class Backend(BaseTaskBackend):
             raise ImproperlyConfigured(f"{task.module_path}: enqueue_on_commit contradicts ENQUEUE")
         declare(task)
 
-    # ---- enqueueing --------------------------------------------------------------------------
-
     def enqueue(self, task: Any, args: Any, kwargs: Any, *extra: Any, **named: Any) -> Any:
         """Stores the task as ENQUEUE specifies, and returns its TaskResult.
 
@@ -195,8 +191,6 @@ class Backend(BaseTaskBackend):
         else:
             on_stored(queue.push(name, payload, **options))
 
-    # ---- results -----------------------------------------------------------------------------
-
     def get_result(self, result_id: str, *args: Any, **kwargs: Any) -> Any:
         """Returns the TaskResult of a committed job, or raises TaskResultDoesNotExist."""
         queue = self.queue
@@ -218,48 +212,9 @@ class Backend(BaseTaskBackend):
             "jobqueue does not store task metadata; use context.job.progress()"
         )
 
-    # ---- system checks -----------------------------------------------------------------------
-
     def check(self, *args: Any, **kwargs: Any) -> list[Any]:
         """Validates the settings without connecting to the store."""
-        found = []
-
-        def report(kind: Any, id: str, message: str) -> None:
-            found.append(kind(f'TASKS["{self.alias}"]: {message}', id=f"jobqueue.{id}"))
-
-        if not apps.is_installed("jobqueue.django"):
-            report(checks.Error, "E001", 'add "jobqueue.django" to INSTALLED_APPS')
-        if self.database not in connections:
-            message = f'DATABASE "{self.database}" is not in DATABASES'
-            report(checks.Error, "E002", f"{message}; expected {', '.join(connections)}")
-            return found
-        try:
-            with setting("DSN"):
-                driver = self.queue.driver
-            if "memory" not in drivers():
-                return found  # the worker checks the other settings when it starts
-            # Creating a worker validates the other settings, but also reads from its store. It gets
-            # one in memory, because these checks precede almost every management command.
-            worker = DjangoWorker(self, Queue("memory:"))
-        except (ImproperlyConfigured, TypeError, ValueError) as error:
-            report(checks.Error, "E003", str(error))
-            return found
-        for name in worker.unserved_queues:
-            key = "POOLS" if self.options.get("POOLS") else "QUEUES"
-            report(checks.Warning, "W002", f'no worker serves the queue "{name}"; add it to {key}')
-        connection = connections[self.database]
-        if self.in_transaction and driver != connection.vendor:
-            message = f'"in_transaction" requires a DSN of the database "{self.database}"'
-            report(checks.Error, "E004", f"{message}, got {self.queue.dsn}")
-        elif driver == "sqlite" and self.shares_sqlite_file:
-            mode = connection.settings_dict["OPTIONS"].get("transaction_mode") or ""
-            if mode.upper() not in ("IMMEDIATE", "EXCLUSIVE"):
-                message = (
-                    'transactions can fail with "database is locked" while a worker runs; set '
-                    f'"transaction_mode": "IMMEDIATE" in DATABASES["{self.database}"]["OPTIONS"]'
-                )
-                report(checks.Warning, "W001", message)
-        return found
+        return check_backend(self)
 
 
 def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
