@@ -19,8 +19,9 @@ from weakref import WeakKeyDictionary
 
 from . import _core
 from ._connections import Parameters, client_of, identity_of, values_of
+from ._flows import Flow
 from ._values import placeholders_of
-from .queue import Message, PushResult, Queue, _Flow
+from .queue import Message, PushResult, Queue
 
 R = TypeVar("R")
 
@@ -91,7 +92,7 @@ class View:
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
         return self.native()._push_chunk(items)
 
-    def _create_flow(self, flow: _Flow) -> str:
+    def _create_flow(self, flow: Flow) -> str:
         return self.native()._store_flow(*flow, None, False)  # no preassigned id, not a dry run
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:

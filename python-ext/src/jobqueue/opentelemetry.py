@@ -20,9 +20,10 @@ from opentelemetry.trace import Span, SpanKind, StatusCode, Tracer, TracerProvid
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from ._core import Job, version
+from ._flows import Flow
 from ._reporting import class_name, message_of
 from ._tracing import PROPAGATORS
-from .queue import Queue, _Flow
+from .queue import Queue
 from .records import Event
 from .worker import Worker
 
@@ -154,7 +155,7 @@ def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: 
         return push_chunk(jobs)
 
 
-def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flow) -> str:
+def _traced_flow(tracer: Tracer, create_flow: Callable[[Flow], str], flow: Flow) -> str:
     """Creates a chain, batch or graph in a span. Its jobs may be a generator, without a length."""
 
     def counted(members: Iterable[Any]) -> Iterator[Any]:

@@ -5,19 +5,16 @@ push() is inherited from the C extension, and the administrative methods from _a
 adds listeners, waiting, bulk pushes, schedules, flows and the asyncio variants.
 
 The store is the database that holds the jobs. A flow is a chain, batch or graph of jobs, which are
-its members. A handle is a Queue object of the C extension, with one connection to the store.
-Private methods that are not defined here, such as _administer() and _push_chunk(), are in C.
+its members. Private methods that are not defined here, such as _push_chunk(), are in C.
 """
 from __future__ import annotations
 
-import asyncio
 import functools
 import os
-import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union, cast
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, Union, cast
 
 from . import _core
 from ._admin import AdminMethods
@@ -26,8 +23,10 @@ from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
 from ._connections import client_of
+from ._flows import BATCH, CHAIN, GRAPH, Flow, checked_members, graph_member
 from ._reporting import log_exception, record_error
-from .errors import PayloadError, QueueError, StoreError, WaitTimeout
+from ._waiting import Waiter, poll_result
+from .errors import PayloadError, QueueError, StoreError
 from .records import Event, JobInfo
 
 P = ParamSpec("P")
@@ -52,31 +51,6 @@ class _TaskWithoutArguments(Protocol):
 
 Member = Union[Message, str, _TaskWithoutArguments]  # a job or callback of a flow
 
-_CHAIN, _BATCH, _GRAPH = range(3)  # jobq_flow_kind
-_MAX_IDLE_HANDLES = 4  # spare connections (native Queue objects) kept for the next wait()
-# A Ctrl-C that arrives just before a blocking call into C does not interrupt that call. wait()
-# therefore returns to Python this often.
-_MAX_BLOCK_SECONDS = 1.0
-_MEMORY_POLL_SECONDS = 0.01  # the memory store has no notifications
-_MIN_POLL_SECONDS, _MAX_POLL_SECONDS = 0.01, 1.0  # between two checks by await_()
-_LAST_CHECK_SECONDS = 1.0  # how long after its timeout await_() still accepts the store's reply
-
-
-def _deadline(timeout: Seconds) -> float:
-    seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
-    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
-        raise TypeError(f"timeout: expected a number of seconds, got {type(timeout).__name__}")
-    if not seconds >= 0:  # also rejects NaN
-        raise ValueError("timeout must be a number of seconds, 0 or more")
-    return time.monotonic() + seconds
-
-
-def _wait_timeout(id: str, seconds: float) -> WaitTimeout:
-    kind = "flow" if id.startswith("flow~") else "job"
-    error = WaitTimeout(f'{kind} "{id}" did not finish within {max(0.0, seconds):.3g} s')
-    error.id, error.error_code, error._retryable = id, "pending", True
-    return error
-
 
 def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
     """Splits a bulk push. If the iterable raises, its earlier jobs are yielded first."""
@@ -95,48 +69,6 @@ def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
     finally:
         if chunk:
             yield chunk
-
-
-def _members(jobs: Iterable[Member]) -> Iterable[Member]:
-    """Rejects arguments whose elements would be mistaken for job names."""
-    if isinstance(jobs, (str, Mapping)):
-        raise TypeError(f"jobs: expected a list or generator of jobs, got {type(jobs).__name__}")
-    return jobs
-
-
-def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
-    """Returns (job, key, keys of its dependencies). Removes the option `after` from the job."""
-    job = job.message() if hasattr(job, "message") else job
-    if not (isinstance(job, tuple) and len(job) == 3 and isinstance(job[2], dict)):
-        return job, key, []
-    options = dict(job[2])
-    after = options.pop("after", [])
-    return (job[0], job[1], options), key, [after] if isinstance(after, str) else list(after)
-
-
-class _Flow(NamedTuple):
-    """The arguments of batch(), chain() or graph()."""
-
-    kind: int
-    members: Iterable[Any]  # in a graph, the results of _graph_member()
-    callbacks: tuple[Any, ...]  # then, catch and finally_; each is a job or None
-    options: dict[str, Any]
-
-    def map_jobs(self, change: Callable[[Any], Any]) -> _Flow:
-        """Returns a copy with change(job) in place of each callback and, lazily, each member.
-
-        Tasks and names are first turned into Message tuples. Invalid items are passed as they are.
-        """
-
-        def apply(job: Any) -> Any:
-            job = job.message() if hasattr(job, "message") and not isinstance(job, tuple) else job
-            return change((job,) if isinstance(job, str) else job)
-
-        def apply_to_member(member: Any) -> Any:
-            return (apply(member[0]), *member[1:]) if self.kind == _GRAPH else apply(member)
-
-        callbacks = tuple(None if job is None else apply(job) for job in self.callbacks)
-        return self._replace(members=map(apply_to_member, self.members), callbacks=callbacks)
 
 
 def _scheduled_message(job: str | Message, payload: Any) -> tuple[Any, Any, Any]:
@@ -192,14 +124,12 @@ class Queue(AdminMethods):
     """
 
     _listeners: list[Listener]
-    _idle_handles: list[_core.Queue] | None = None
 
     def close(self) -> None:
         """Closes the connection; the next call opens it again."""
         super().close()
-        idle, self._idle_handles = self._idle_handles or [], None
-        for handle in idle:
-            handle.close()
+        if waiter := vars(self).get("_waiter"):
+            waiter.close()
         threads = vars(self).pop("_threads", {})
         for (pid, _), thread in threads.items():
             if pid == os.getpid():
@@ -316,37 +246,7 @@ class Queue(AdminMethods):
         For the id of a flow, waits until no more members can run and returns a FlowInfo. Raises
         JobDead unless all of them are done.
         """
-        deadline = _deadline(timeout)
-        timeout_seconds = deadline - time.monotonic()
-        with self._separate_handle() as handle:
-            # The memory store has only one handle. Blocking on it would lock out other threads.
-            must_poll = handle is self
-            while True:
-                remaining = max(0.0, deadline - time.monotonic())
-                block_seconds = 0 if must_poll else min(remaining, _MAX_BLOCK_SECONDS)
-                try:
-                    return handle._administer("wait", id, block_seconds)
-                except WaitTimeout as error:
-                    if remaining == 0:  # only the check at the deadline is final
-                        raise _wait_timeout(error.id, timeout_seconds) from None
-                if must_poll:
-                    time.sleep(_MEMORY_POLL_SECONDS)
-
-    @contextmanager
-    def _separate_handle(self) -> Iterator[_core.Queue]:
-        """Provides a separate connection, so that a long call does not block other threads."""
-        if self.driver == "memory":  # a memory store cannot be opened twice
-            yield self
-            return
-        idle = self._idle_handles or []
-        handle = idle.pop() if idle else self._clone()
-        try:
-            yield handle
-        finally:
-            if self._idle_handles is None:
-                self._idle_handles = []
-            if len(self._idle_handles) < _MAX_IDLE_HANDLES:
-                self._idle_handles.append(handle)
+        return vars(self).setdefault("_waiter", Waiter()).wait(self, id, timeout)
 
     async def await_(self, id: str, timeout: Seconds) -> Any:
         """wait() for asyncio. Ends at most a second after the timeout, even if the store hangs.
@@ -354,21 +254,7 @@ class Queue(AdminMethods):
         All waits share one thread and one connection. Each polls its job at intervals of a tenth of
         the time that it has waited, between 10 ms and 1 s. Cancelling it does not cancel the job.
         """
-        deadline = _deadline(timeout)
-        started = time.monotonic()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(deadline - started + _LAST_CHECK_SECONDS):
-                # Check once in the thread for ordinary calls. The thread "waits" may have many
-                # polls queued, which would delay the result of a job that has already finished.
-                with suppress(WaitTimeout):
-                    check = functools.partial(self._administer, "wait", id, 0)
-                    return await self._thread("calls").call(check)
-                while (now := time.monotonic()) < deadline:
-                    interval = min(max((now - started) / 10, _MIN_POLL_SECONDS), _MAX_POLL_SECONDS)
-                    await asyncio.sleep(min(interval, deadline - now))
-                    with suppress(WaitTimeout):
-                        return await self._thread("waits").call(lambda: self.wait(id, 0))
-        raise _wait_timeout(id, deadline - started)
+        return await poll_result(self, id, timeout)
 
     # ---- bulk pushes -------------------------------------------------------------------------
 
@@ -480,7 +366,9 @@ class Queue(AdminMethods):
         exception interrupts a larger batch, the flow is abandoned and its members are cancelled.
         """
         options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
-        return self._create_flow(_Flow(_BATCH, _members(jobs), (then, catch, finally_), options))
+        return self._create_flow(
+            Flow(BATCH, checked_members(jobs), (then, catch, finally_), options)
+        )
 
     def chain(
         self,
@@ -496,7 +384,9 @@ class Queue(AdminMethods):
     ) -> str:
         """Like batch(), but each job runs after the previous one is done."""
         options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
-        return self._create_flow(_Flow(_CHAIN, _members(jobs), (then, catch, finally_), options))
+        return self._create_flow(
+            Flow(CHAIN, checked_members(jobs), (then, catch, finally_), options)
+        )
 
     def graph(
         self,
@@ -517,11 +407,11 @@ class Queue(AdminMethods):
         """
         if not isinstance(jobs, Mapping):
             raise TypeError(f"jobs: expected a dict of keys and jobs, got {type(jobs).__name__}")
-        members = (_graph_member(key, job) for key, job in jobs.items())
+        members = (graph_member(key, job) for key, job in jobs.items())
         options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
-        return self._create_flow(_Flow(_GRAPH, members, (then, catch, finally_), options))
+        return self._create_flow(Flow(GRAPH, members, (then, catch, finally_), options))
 
-    def _create_flow(self, flow: _Flow) -> str:
+    def _create_flow(self, flow: Flow) -> str:
         """Stores the flow and returns its id. The tracing and the Django backend extend this."""
         return self._store_flow(*flow, None, False)  # no preassigned id, not a dry run
 

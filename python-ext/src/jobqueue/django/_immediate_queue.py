@@ -20,8 +20,9 @@ from asgiref.sync import async_to_sync
 from .._attempt import recorded_error
 from .._callbacks import await_result, is_awaitable, is_loop_running
 from .._core import Job
+from .._flows import Flow
 from .._reporting import log_exception
-from ..queue import Message, PushResult, Queue, _Flow
+from ..queue import Message, PushResult, Queue
 from ..records import State
 from ..tasks import TaskMessage, defined
 from ._api import packages
@@ -56,7 +57,7 @@ class _ImmediateQueue(DjangoThreadQueue):
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
         return self._run_ready(super()._push_chunk(list(map(_job_without_delay, items))))
 
-    def _create_flow(self, flow: _Flow) -> str:
+    def _create_flow(self, flow: Flow) -> str:
         return self._run_ready(super()._create_flow(flow.map_jobs(_job_without_delay)))
 
     def _run_ready(self, result: Any) -> Any:

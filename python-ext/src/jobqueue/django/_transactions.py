@@ -24,9 +24,10 @@ from django.db import connections, transaction
 
 from .. import _core
 from .._callbacks import is_loop_running
+from .._flows import Flow
 from .._transactions import in_manual_django_transaction
 from .._view import View
-from ..queue import Message, PushResult, Queue, _Flow
+from ..queue import Message, PushResult, Queue
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -157,13 +158,13 @@ class TransactionAwareQueue(DjangoThreadQueue):
         self._on_commit(write)
         return results
 
-    def _create_flow(self, flow: _Flow) -> str:
+    def _create_flow(self, flow: Flow) -> str:
         """Stores a batch, chain or graph now or after the commit, and returns its id."""
         if self._must_wait():
             return self._create_flow_on_commit(flow)
         return self._create_flow_now(flow)
 
-    def _create_flow_now(self, flow: _Flow) -> str:
+    def _create_flow_now(self, flow: Flow) -> str:
         joined, connection = self._joined_queue(), connections[self._database]
         if not joined:
             return _store_flow(self, flow)
@@ -173,7 +174,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         with transaction.atomic(self._database):
             return _store_flow(joined, flow)
 
-    def _create_flow_on_commit(self, flow: _Flow) -> str:
+    def _create_flow_on_commit(self, flow: Flow) -> str:
         # Copy the jobs now; list() consumes a lazy iterable. The dry run validates the flow and
         # chooses its id without storing it.
         flow = flow.map_jobs(_copy_of)
@@ -196,7 +197,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
 
 
 def _store_flow(
-    queue: _core.Queue, flow: _Flow, *, id: str | None = None, dry_run: bool = False
+    queue: _core.Queue, flow: Flow, *, id: str | None = None, dry_run: bool = False
 ) -> str:
     """Writes the flow at once with the C extension's method, and returns its id."""
     return _core.Queue._store_flow(queue, *flow, id, dry_run)
