@@ -47,7 +47,7 @@ from ._signals import getsignal
 from ._steps.concurrency import has_running_steps, let_running_steps_finish, with_branches
 from ._steps.run import check_undos, has_failed_undo, take_retried_error
 from ._tracing import sentry_scope
-from ._transactions import Rollback, uncommitted
+from ._transactions import Rollback, handle_rollback_result, uncommitted
 from .errors import (
     JobStop,
     JobTimeout,
@@ -190,8 +190,8 @@ class Attempt:
         if worker._on_attempt_end is not None:  # set by testing.JobTester
             worker._on_attempt_end(self)
         self.error = self.handler = None  # run finalizers before the job is settled
-        worker._restore_directory()
-        worker._restore_signal_handlers()
+        worker._process_state.restore_directory()
+        worker._process_state.restore_signal_handlers()
         self._settle()
 
     def _run_stages(self) -> None:
@@ -255,8 +255,8 @@ class Attempt:
         means that a listener has left the transaction open, which must not fail the job.
         """
         for rollback in self._rollbacks(last, self.runner.awaited):
-            connection = self.worker._handle_rollback_result(
-                rollback, *self.runner.call(rollback.run)
+            connection = handle_rollback_result(
+                self.core, rollback, *self.runner.call(rollback.run)
             )
             if connection:  # its name, if the application had begun the transaction explicitly
                 self._handle_uncommitted(connection, left_by_job=not after_listeners)
@@ -483,7 +483,7 @@ class Attempt:
             if self.job._run is not None and self._has_steps_to_finish():
                 self.runner.call(let_running_steps_finish, self.job)
             # A signal handler that the job has installed could raise in the worker's own code.
-            self.worker._restore_signal_handlers()
+            self.worker._process_state.restore_signal_handlers()
             self._finish_handler(ok, value)
         finally:
             del value  # avoids a reference cycle through an exception's traceback

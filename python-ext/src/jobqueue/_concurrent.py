@@ -26,6 +26,7 @@ from ._attempt import Attempt
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_open_transaction
 from ._steps.concurrency import let_running_steps_finish
+from ._transactions import handle_rollback_result
 
 if TYPE_CHECKING:
     from .worker import Worker
@@ -102,7 +103,7 @@ class ConcurrentAttempt(Attempt):
         left_by_job = not after_listeners and not self.transactions.overlapped
         for rollback in self._rollbacks(last, awaited=True):
             result = await self.runner.acall(rollback.run)
-            if connection := self.worker._handle_rollback_result(rollback, *result):
+            if connection := handle_rollback_result(self.core, rollback, *result):
                 self._handle_uncommitted(connection, left_by_job)
 
     def cancel_if_interrupted(self) -> None:
@@ -158,7 +159,7 @@ class ConcurrentLoop:
 
     def run(self) -> None:
         """Runs the event loop, and leaves it for each job that must run alone."""
-        self.worker._signal_handlers = _signals.save()
+        self.worker._process_state.save_signal_handlers()
         while (attempt := self._run_event_loop()) is not None:
             attempt.run()
             watch_loaded_modules()  # the job may have imported more files to watch for changes
@@ -220,13 +221,13 @@ class ConcurrentLoop:
     async def _fire(self, *details: Any) -> None:
         """Calls an event's listeners, and rolls back the transactions that they leave open."""
         worker = self.worker
-        listeners, event = worker._listeners_and_event(*details)
-        worker._retire_on_exit(await worker._runner.afire(listeners, event))
+        listeners, event = worker._events.listeners_and_event(*details)
+        worker._events.retire_on_exit(await worker._runner.afire(listeners, event))
         if self.running:  # an open transaction may belong to a running job
             return
         for rollback in worker._transactions.rollbacks(last=True, failed=False, awaited=True):
             result = await worker._runner.acall(rollback.run)
-            if connection := worker._handle_rollback_result(rollback, *result):
+            if connection := handle_rollback_result(self.core, rollback, *result):
                 log_open_transaction(connection)
 
     def _is_concurrent(self, handler_index: int) -> bool:
@@ -237,7 +238,7 @@ class ConcurrentLoop:
         if _signals.getsignal(signal.SIGURG) is not self._signal_handler:  # a job replaced it
             self._install_signal_handler(loop)
         if not self.running:  # undo an earlier job's chdir(), but never during another job
-            self.worker._restore_directory()
+            self.worker._process_state.restore_directory()
         attempt.task = loop.create_task(attempt.arun())
         self.running.add(attempt)
         attempt.task.add_done_callback(lambda task: self._on_task_done(attempt, task))
@@ -246,7 +247,7 @@ class ConcurrentLoop:
         self.running.discard(attempt)
         attempt.task = None
         if not self.running:
-            self.worker._restore_signal_handlers()
+            self.worker._process_state.restore_signal_handlers()
         if not task.cancelled() and (error := task.exception()) is not None:
             log_exception("the worker loop", error)
         watch_loaded_modules()

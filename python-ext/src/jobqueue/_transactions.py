@@ -19,6 +19,7 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Any, NamedTuple
 
+from . import _core
 from ._callbacks import is_loop_running
 from ._connections import _is as is_instance_of
 from ._process import django_connections
@@ -520,3 +521,18 @@ class Transactions:
                     connection.close_if_unusable_or_obsolete()
         except Exception as error:
             log_exception("closing Django's database connections", error)
+
+
+def handle_rollback_result(
+    core: _core.Worker, rollback: Rollback, ok: bool, result: Any
+) -> str | None:
+    """Takes the result of rollback.run(). If that failed, this process runs no further job.
+
+    Returns the connection's name if the application had begun the transaction explicitly, so
+    that the caller can report it, and otherwise None.
+    """
+    if not ok:
+        log_exception("rolling back an open transaction", result)
+        core.abandon_connection()
+    # A rollback in Django's thread for async code finds the name only as it runs.
+    return rollback.explicit_connection or (result if ok else None)

@@ -28,11 +28,12 @@ from ._attempt import Attempt
 from ._callbacks import await_result, is_loop_running
 from ._memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
 from ._runner import Runner
+from ._worker_guard import running_worker
 from .errors import JobUndone
 from .queue import Queue, Seconds
 from .records import Event, JobInfo
 from .tasks import Task
-from .worker import Worker, _running_worker
+from .worker import Worker
 
 __all__ = ["JobTester"]
 
@@ -184,7 +185,7 @@ class JobTester:
         """
         if is_loop_running():
             raise RuntimeError("in an async test, use `await arun_pending()`, not run_pending()")
-        with _running_worker(), self._counted_call():
+        with running_worker(), self._counted_call():
             return self._run(raise_errors)
 
     def _run(self, raise_errors: bool) -> int:
@@ -203,7 +204,7 @@ class JobTester:
         Async handlers run on the test's event loop, so they can use its connections. Synchronous
         handlers run in another thread, where a timeout cannot interrupt them.
         """
-        with _running_worker(allow_loop=True), self._counted_call():
+        with running_worker(allow_loop=True), self._counted_call():
             return await self._arun(raise_errors)
 
     async def _arun(self, raise_errors: bool) -> int:

@@ -5,25 +5,15 @@ With processes=0 the worker is inline: it runs jobs in the calling process. Othe
 becomes the master, which forks and supervises the children that run jobs. With preload=False,
 children are spawned instead: each executes the program anew.
 
-The loop asks the C library (`_core`) what to do next. The answer is one of these tuples:
-
-    (STEP_JOB, job, handler index, decoding error)   run a job
-    (STEP_HOOK, job, handler index, JobInfo)         run the `failed` hook of a dead job
-    (STEP_EVENT, name, job, queue, data)             call an event's listeners
-    (STEP_STOP, ...)                                 leave the loop
-
-A dead job is one that has failed permanently. The constants have nothing to do with job.step().
-Attempt (_attempt.py) runs each job, and shares the private members of Worker with this file.
+`self._core` is the C library's worker, which does the supervising and reserves the jobs. Attempt
+(_attempt.py) runs each job. A dead job is one that has failed permanently.
 """
 from __future__ import annotations
 
 import gc
 import os
-import signal
 import sys
-import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import chain
 from types import ModuleType
@@ -31,22 +21,24 @@ from typing import Any, NoReturn, Unpack
 
 from . import _core, _job_log, _process, _signals
 from ._attempt import OUTCOME_EVENT_NAMES, Attempt, FailureHookAttempt, log_killed_attempt
-from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
+from ._callbacks import check_listener, is_async, is_loop_running, reject_generator
 from ._concurrent import ConcurrentLoop
 from ._core import Job
+from ._process_state import ProcessState
 from ._reload import watch_loaded_modules
-from ._reporting import log_dead_job, log_exception, log_open_transaction
+from ._reporting import log_dead_job, log_exception
 from ._runner import Runner
-from ._transactions import Rollback, Transactions
+from ._transactions import Transactions
+from ._worker_events import WorkerEvents
+from ._worker_guard import running_worker
+from ._worker_output import apply_output, split_output
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
-from .records import Event, JobInfo
+from .records import JobInfo
 from .tasks import Task, as_handler, find_tasks, split_options, worker_default
 
 Handler = Callable[..., Any]
-
-_running = False  # only one worker may run per process
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +78,7 @@ class Worker:
         job_loggers: Iterable[str] = (),
         **options: Unpack[WorkerOptions],
     ) -> None:
-        self._output, library_options = _split_output(dict(options))
+        self._output, library_options = split_output(dict(options))
         if all(library_options.get(name) is None for name in ("recycle_memory", "memory")):
             # 0 turns off the replacement of children that use much memory. The library's default
             # suits PHP, and a single import in a Python job can exceed it.
@@ -104,13 +96,11 @@ class Worker:
         self._listeners: dict[str, list[Listener]] = {}
         self._has_outcome_listener = False
         self._resolver: Callable[[str], Any] | None = None
-        self._directory: str | None = None  # the working directory in which each job starts
-        self._signal_handlers: tuple[Any, ...] = ()  # with which each job starts
+        self._events = WorkerEvents(self._core, queue, self._listeners, self._transactions)
+        self._process_state = ProcessState(self._core)
         self._stop_was_called = False  # tells stop() in this process from a Unix signal
         self._is_child = False
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
-        # How many listeners of child.started have succeeded, and so the index of the next one.
-        self._child_started_count = 0
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
         self.register(*tasks)
@@ -273,7 +263,7 @@ class Worker:
         for delayed jobs or for retries in backoff. To include retries, set stop_when_empty_for to
         more than the longest backoff.
         """
-        output, overrides = _split_output(dict(options))
+        output, overrides = split_output(dict(options))
         return self._run(queues, overrides, output if output is not None else self._output)
 
     def run_next(self, queues: str | Iterable[str] = ()) -> bool:
@@ -290,7 +280,7 @@ class Worker:
         """
         in_loop = is_loop_running()
         needs_second_loop = in_loop and self._may_await()
-        with _running_worker(allow_loop=not needs_second_loop):
+        with running_worker(allow_loop=not needs_second_loop):
             self._runner.blocks_caller_loop = in_loop
             try:
                 return self._run_one(queues)
@@ -338,11 +328,11 @@ class Worker:
                 "would block the other jobs"
             )
         sys_exit_status: int | None = None
-        with _running_worker():
+        with running_worker():
             try:
-                self._apply_output(output)
+                apply_output(self._core, output)
                 if not self._core.is_spawned():  # a spawned child must not repeat the event
-                    self._fire_or_exit("worker.starting")
+                    self._events.fire_or_exit(self._runner, "worker.starting")
                 _process.flush_output()
                 # Like fork(), start() returns in several processes: at once in each child or an
                 # inline worker, and in the master only when the worker has stopped.
@@ -355,179 +345,20 @@ class Worker:
             finally:  # not reached in a child
                 self._core.set_output(None)
         reason, jobs = self._core.stop_summary()
-        self._fire_or_exit("worker.stopping", {"reason": reason, "code": code, "jobs": jobs})
+        self._events.fire_or_exit(
+            self._runner, "worker.stopping", {"reason": reason, "code": code, "jobs": jobs}
+        )
         _repeat_sys_exit(sys_exit_status)
         return code
 
     def _has_concurrent_handlers(self) -> bool:
         return any(handler.concurrent for handler in self._handlers)
 
-    def _apply_output(self, output: Any) -> None:
-        if callable(output):
-            self._core.set_output(_safe_output(synchronous(output, "the output callable")))
-        elif output is not None:
-            output.flush()
-            self._core.set_output(output.fileno())
-
-    # ---- listeners ---------------------------------------------------------------------------
-
-    def _fire(self, name: str, data: dict[str, Any] | None = None) -> BaseException | None:
-        """Calls an event's listeners. Returns the SystemExit if one of them called sys.exit()."""
-        listeners = self._listeners.get(name)
-        if not listeners:
-            return None
-        return self._runner.fire(
-            listeners, Event(name, connection=self.queue.connection, data=data or {})
-        )
-
-    def _fire_or_exit(self, name: str, data: dict[str, Any] | None = None) -> None:
-        system_exit = self._fire(name, data)
-        if system_exit is not None:
-            raise system_exit
-
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         """Logs a permanent failure. The Celery worker overrides this method."""
         log_dead_job(info, cause)
 
-    def _end_listener_transactions(self) -> None:
-        """Rolls back the transactions that listeners leave open between jobs.
-
-        `last` says that no later code will commit them. `runner.awaited` says that async code has
-        run since it was reset, so Django's thread for async code must be checked too.
-        """
-        runner = self._runner
-        for rollback in self._transactions.rollbacks(
-            last=True, failed=False, awaited=runner.awaited
-        ):
-            if connection := self._handle_rollback_result(rollback, *runner.call(rollback.run)):
-                log_open_transaction(connection)
-        runner.awaited = False
-
-    def _handle_rollback_result(self, rollback: Rollback, ok: bool, result: Any) -> str | None:
-        """Takes the result of rollback.run(). If that failed, this process runs no further job.
-
-        Returns the connection's name if the application had begun the transaction explicitly, so
-        that the caller can report it, and otherwise None.
-        """
-        if not ok:
-            log_exception("rolling back an open transaction", result)
-            self._core.abandon_connection()
-        # A rollback in Django's thread for async code finds the name only as it runs.
-        return rollback.explicit_connection or (result if ok else None)
-
-    def _fire_child_started(self, resume: bool = False) -> BaseException | None:
-        """Calls the listeners of child.started, and retries each one until it succeeds.
-
-        Returns None, or the last exception if a listener called sys.exit() or the worker stopped
-        first.
-
-        Every run_next() starts the worker anew, but a listener that opens a connection should run
-        only once. run_next() therefore sets `resume`, which skips the listeners that succeeded.
-        """
-        error = None
-        listeners = self._listeners.get("child.started", [])
-        if not resume:
-            self._child_started_count = 0
-        elif self._child_started_count == len(listeners):
-            return None
-        event = Event("child.started", connection=self.queue.connection, data={})
-        while self._child_started_count < len(listeners):
-            error = self._runner.fire([listeners[self._child_started_count]], event)
-            if error is None:
-                self._child_started_count += 1
-            elif isinstance(error, SystemExit) or not self._wait_to_retry_listener():
-                break
-        # A rollback must not undo the settings that a listener made, such as `SET search_path`.
-        self._transactions.exempt_setup_transactions()
-        self._end_listener_transactions()
-        return error
-
-    def _wait_to_retry_listener(self) -> bool:
-        """Waits for the backoff after child.started failed. Returns False if the worker stops.
-
-        Runner.fire() has reported the failure to the library, so next() delivers no job. It sleeps,
-        and answers STEP_EVENT when the listener should be called again.
-        """
-        return bool(self._core.next()[0] == _core.STEP_EVENT)
-
-    def _fire_child_stopping(self) -> None:
-        # needs_restart() means that a job was interrupted, for example by a timeout. A listener
-        # could then commit the transaction that the job left half done.
-        if not self._core.needs_restart():
-            self._fire("child.stopping")
-            self._end_listener_transactions()
-
-    # ---- the loop ----------------------------------------------------------------------------
-
-    def _loop(self) -> tuple[int, int | None]:
-        """Runs jobs, failure hooks and listeners until this process must stop.
-
-        Returns the number of jobs run and, if an inline job called sys.exit(), its status.
-        """
-        jobs = 0
-        self._signal_handlers = _signals.save()
-        while True:
-            step = self._core.next()
-            if step[0] == _core.STEP_JOB:
-                jobs += 1
-                attempt = Attempt(self, step[1], step[2], step[3])  # _make_attempt(), inlined
-            elif step[0] == _core.STEP_HOOK:
-                attempt = self._make_attempt(*step)
-            elif step[0] == _core.STEP_STOP:
-                return jobs, None
-            else:  # STEP_EVENT
-                self._retire_on_exit(self._runner.fire(*self._listeners_and_event(*step[1:])))
-                self._end_listener_transactions()
-                self._restore_signal_handlers()
-                continue
-            del step  # do not keep the payload alive after the job
-            attempt.run()
-            watch_loaded_modules()  # the job may have imported more files to watch for changes
-            if attempt.exit_status is not None and not self._is_child:
-                return jobs, attempt.exit_status
-            del attempt
-
-    def _make_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
-        """`detail` is the decoding error of a STEP_JOB, or the dead JobInfo of a STEP_HOOK."""
-        if kind == _core.STEP_HOOK:
-            return FailureHookAttempt(self, job, handler_index, detail)
-        return Attempt(self, job, handler_index, detail)
-
-    def _listeners_and_event(
-        self, name: str, job: Job | None, queue: str | None, data: dict[str, Any]
-    ) -> tuple[Sequence[Listener], Event]:
-        """Returns the listeners and the Event for a STEP_EVENT."""
-        return self._listeners.get(name, ()), Event(name, job, queue, self.queue.connection, data)
-
-    def _retire_on_exit(self, error: BaseException | None) -> None:
-        """Makes this child exit before its next job if a listener called sys.exit()."""
-        if isinstance(error, SystemExit):
-            self._core.retire("a listener called sys.exit()")
-
-    def _restore_signal_handlers(self) -> None:
-        """Removes the signal handlers that a job or listener has installed."""
-        if not _core.has_signal_handlers(*self._signal_handlers):
-            self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
-
-    def _save_directory(self) -> None:
-        try:
-            self._directory = os.getcwd()
-        except OSError:
-            self._directory = None
-
-    def _restore_directory(self) -> None:
-        """Restores the working directory, so that a job's chdir() does not affect the next job."""
-        if self._directory is None:
-            return
-        try:
-            unchanged = os.getcwd() == self._directory
-        except OSError:  # the job's directory was deleted
-            unchanged = False
-        try:
-            if not unchanged:
-                os.chdir(self._directory)
-        except OSError as error:
-            log_exception("restoring the working directory", error)
+    # ---- the process that runs jobs ------------------------------------------------------------
 
     def _run_inline(self, single_job: bool) -> tuple[int, int, int | None]:
         """Runs jobs in the calling process.
@@ -537,19 +368,19 @@ class Worker:
         child.stopping is not fired and the event loop stays open.
         """
         jobs, sys_exit_status = 0, None
-        self._save_directory()
+        self._process_state.save_directory()
         try:
             Transactions.active = self._transactions
             # A transaction that is already open, such as a test's, must not be rolled back.
             self._transactions.exempt_caller_transactions()
-            error = self._fire_child_started(resume=single_job)
+            error = self._events.fire_child_started(self._runner, resume=single_job)
             if isinstance(error, SystemExit):
                 sys_exit_status = _process.exit_status(error)
             else:
                 self._job_log.start()
                 jobs, sys_exit_status = self._loop()
             if not single_job:
-                self._fire_child_stopping()
+                self._events.fire_child_stopping(self._runner)
         finally:
             Transactions.active = None
             self._job_log.stop()
@@ -558,25 +389,6 @@ class Worker:
             code = self._core.finish()
         return code, jobs, sys_exit_status
 
-    def _prepare_child_process(self) -> None:
-        if not self._core.is_spawned():  # forked, rather than started with preload=False
-            gc.freeze()  # the collector would copy the memory pages shared with the master
-            self._runner.forget_loop()
-            _process.reset_after_fork(self._core.finish)
-        os.register_at_fork(after_in_child=_process.restore_signals)
-        _process.enable_line_buffering()
-        self._save_directory()
-        _signals.enable_traces(self._core)  # for a stack trace if this child crashes or is killed
-
-    def _shut_down_child(self) -> None:
-        # An exit handler must not commit the transaction of a job that was interrupted. In that
-        # case begin_exit() closes the network connections, which leaves only SQLite to roll back.
-        was_interrupted = self._core.begin_exit()
-        if was_interrupted:
-            _process.roll_back_sqlite()
-        self._fire_child_stopping()
-        self._runner.close()
-
     def _run_child(self) -> NoReturn:
         """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
@@ -584,7 +396,7 @@ class Worker:
         try:
             self._prepare_child_process()
             inherited_handlers = _signals.handlers()
-            error = self._fire_child_started()
+            error = self._events.fire_child_started(self._runner)
             # Keep the application's signal handlers, including those that the listeners have just
             # installed, from raising exceptions inside the worker's own code.
             _signals.guard(self._core, inherited_handlers, _process.MASTER_SIGNALS)
@@ -605,31 +417,64 @@ class Worker:
         finally:
             os._exit(1)  # reached only if exit_child() failed to end the process
 
+    def _prepare_child_process(self) -> None:
+        if not self._core.is_spawned():  # forked, rather than started with preload=False
+            gc.freeze()  # the collector would copy the memory pages shared with the master
+            self._runner.forget_loop()
+            _process.reset_after_fork(self._core.finish)
+        os.register_at_fork(after_in_child=_process.restore_signals)
+        _process.enable_line_buffering()
+        self._process_state.save_directory()
+        _signals.enable_traces(self._core)  # for a stack trace if this child crashes or is killed
 
-@contextmanager
-def _running_worker(allow_loop: bool = False) -> Iterator[None]:
-    """Checks that a worker may run here, and installs the signal handler that interrupts jobs.
+    def _shut_down_child(self) -> None:
+        # An exit handler must not commit the transaction of a job that was interrupted. In that
+        # case begin_exit() closes the network connections, which leaves only SQLite to roll back.
+        was_interrupted = self._core.begin_exit()
+        if was_interrupted:
+            _process.roll_back_sqlite()
+        self._events.fire_child_stopping(self._runner)
+        self._runner.close()
 
-    `allow_loop` means that the jobs will not start a second event loop in this thread.
-    """
-    global _running
-    if threading.current_thread() is not threading.main_thread():
-        raise RuntimeError("a worker must run in the main thread")
-    if is_loop_running() and not allow_loop:
-        raise RuntimeError(
-            "a worker cannot be started from a running event loop, except by run_next() with only "
-            "synchronous callbacks and no resolver; in a test, use "
-            "jobqueue.testing.JobTester.arun_pending()"
-        )
-    if _running:
-        raise RuntimeError("another worker is already running in this process")
-    previous = signal.signal(signal.SIGURG, _core.interrupt)
-    _running = True
-    try:
-        yield
-    finally:
-        _running = False
-        signal.signal(signal.SIGURG, previous or signal.SIG_DFL)
+    def _loop(self) -> tuple[int, int | None]:
+        """Runs jobs, failure hooks and listeners until this process must stop.
+
+        The loop asks the C library what to do next. The answer is one of these tuples:
+
+            (STEP_JOB, job, handler index, decoding error)   run a job
+            (STEP_HOOK, job, handler index, JobInfo)         run the `failed` hook of a dead job
+            (STEP_EVENT, name, job, queue, data)             call an event's listeners
+            (STEP_STOP, ...)                                 leave the loop
+
+        Returns the number of jobs run and, if an inline job called sys.exit(), its status.
+        """
+        jobs = 0
+        self._process_state.save_signal_handlers()
+        while True:
+            step = self._core.next()
+            if step[0] == _core.STEP_JOB:
+                jobs += 1
+                attempt = Attempt(self, step[1], step[2], step[3])  # _make_attempt(), inlined
+            elif step[0] == _core.STEP_HOOK:
+                attempt = self._make_attempt(*step)
+            elif step[0] == _core.STEP_STOP:
+                return jobs, None
+            else:  # STEP_EVENT
+                self._events.fire_between_jobs(self._runner, *step[1:])
+                self._process_state.restore_signal_handlers()
+                continue
+            del step  # do not keep the payload alive after the job
+            attempt.run()
+            watch_loaded_modules()  # the job may have imported more files to watch for changes
+            if attempt.exit_status is not None and not self._is_child:
+                return jobs, attempt.exit_status
+            del attempt
+
+    def _make_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
+        """`detail` is the decoding error of a STEP_JOB, or the dead JobInfo of a STEP_HOOK."""
+        if kind == _core.STEP_HOOK:
+            return FailureHookAttempt(self, job, handler_index, detail)
+        return Attempt(self, job, handler_index, detail)
 
 
 def _repeat_sys_exit(status: int | None) -> None:
@@ -639,30 +484,3 @@ def _repeat_sys_exit(status: int | None) -> None:
     """
     if status is not None:
         sys.exit(status or _core.EXIT_INTERRUPTED)
-
-
-def _split_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """Returns the `output` option if it is a stream or callable (else None), and the rest."""
-    output = options.get("output")
-    if output is None or isinstance(output, (str, bytes)):
-        return None, options
-    if not callable(output):
-        try:
-            output.fileno()
-        except (AttributeError, OSError, ValueError):
-            raise TypeError(
-                "output: expected auto, jobs, summary, json, quiet, a path with a slash, an open "
-                f"stream with a file descriptor, or a callable, got {type(output).__name__}"
-            ) from None
-    return output, {key: value for key, value in options.items() if key != "output"}
-
-
-def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
-    def write_line(line: str) -> None:
-        try:
-            output(line)
-        except BaseException as error:  # an output error must not stop the worker
-            log_exception("the output callable", error)
-        _process.flush_files()  # or each child forked later would repeat the buffered output
-
-    return write_line
