@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from ._pushed_jobs import is_django_project
 from .queue import Queue
-from .testing import JobTester, _is_django_project
+from .testing import JobTester
 from .worker import Worker
 
 __all__ = ["empty_job_stores", "job_tester", "job_worker"]
@@ -23,7 +24,7 @@ def _celery_application() -> Any:
     adapter = sys.modules.get("jobqueue.celery")
     if not adapter or not isinstance(app := sys.modules["celery"].current_app, adapter.CeleryMixin):
         return None
-    if _is_django_project():
+    if is_django_project():
         from .django._lookup import own_backends
 
         return None if own_backends() else app
@@ -39,7 +40,7 @@ def job_worker() -> Iterator[Worker]:
     """
     if (app := _celery_application()) is not None:
         yield app.create_worker()
-    elif _is_django_project():
+    elif is_django_project():
         from .django.testing import _memory_worker
 
         with _memory_worker() as worker:
@@ -54,7 +55,7 @@ def job_tester(job_worker: Worker) -> Iterator[JobTester]:
     tester_class = JobTester
     if type(job_worker).__module__.startswith("jobqueue.celery"):
         from .celery.testing import JobTester as tester_class
-    elif _is_django_project():
+    elif is_django_project():
         from .django.testing import _DjangoJobTester as tester_class
     with tester_class(job_worker) as tester:
         yield tester

@@ -15,9 +15,8 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import signal
-import sys
-from collections.abc import Awaitable, Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any
@@ -25,20 +24,19 @@ from unittest.mock import patch
 
 from . import _core, tasks
 from ._attempt import Attempt
-from ._callbacks import await_result, is_loop_running
+from ._callbacks import is_loop_running
+from ._loop_runner import CallerLoopRunner
 from ._memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
-from ._runner import Runner
+from ._pushed_jobs import name_of, select_jobs
 from ._worker_guard import running_worker
 from .errors import JobUndone
 from .queue import Queue, Seconds
 from .records import Event, JobInfo
-from .tasks import Task
 from .worker import Worker
 
 __all__ = ["JobTester"]
 
 _MAX_JOBS = 10_000  # per run_pending(), which would never end if jobs keep pushing jobs
-_POLL_SECONDS = 0.05
 _NO_TRANSACTION = 0  # the label of a push that cannot be rolled back
 _SUCCESSFUL = (
     _core.OUTCOME_DONE,
@@ -106,34 +104,14 @@ class JobTester:
         a flow count as pushed as soon as it is created; callbacks and child jobs once they run.
         """
         self.queue._store_committed()  # Django holds pushes back until their atomic() block ends
-        name = _name_of(task)
-        jobs = [job for job in self._surviving_pushes() if name in (None, job.name)]
-        if _is_django_project():
-            from .django._discovery import declared
-            from .django.testing import _calls_with
-
-            # `declared` has the project's Django tasks by name. A task whose backend pushes
-            # elsewhere would wrongly appear not to have been pushed.
-            for django_task in declared.values():
-                if name in (None, django_task.module_path):
-                    self._require_own_queue(django_task.get_backend())
-            if name in declared:
-                return _calls_with(declared[name], jobs, arguments)
-        return _with_arguments(task, jobs, arguments)
-
-    def _require_own_queue(self, backend: Any) -> None:
-        if getattr(backend, "queue", None) is not self.queue:
-            raise RuntimeError(
-                f'this JobTester cannot see the tasks of the backend "{backend.alias}"; use '
-                "jobqueue.django.testing.job_tester(), after any change to the TASKS setting"
-            )
+        return select_jobs(self.queue, self._surviving_pushes(), task, arguments)
 
     def assert_pushed(self, task: object, /, **arguments: Any) -> JobInfo:
         """Returns the last job that pushed() selects. Raises AssertionError if there is none."""
         __tracebackhide__ = True
         jobs = self.pushed(task, **arguments)
         if not jobs:
-            wanted = str(_name_of(task)) + (f" with {arguments!r}" if arguments else "")
+            wanted = str(name_of(task)) + (f" with {arguments!r}" if arguments else "")
             raise AssertionError(
                 f"{wanted} was not pushed; pushed jobs:{_format_jobs(self._surviving_pushes())}"
             )
@@ -211,37 +189,23 @@ class JobTester:
         worker, count = self.worker, 0
         own_runner = worker._runner
         with ThreadPoolExecutor(1, "jobqueue-test") as thread:
-            worker._runner = runner = _TestLoopRunner(worker._core, asyncio.get_running_loop())
+            worker._runner = runner = CallerLoopRunner(worker._core, asyncio.get_running_loop())
             try:
                 while True:
-                    has_run = await self._run_next_in(thread, runner)
+                    run_job = partial(worker._run_one, self._queues())
+                    has_run = await runner.run_in(thread, run_job)
                     self._flush_errors(raise_errors)
                     if not has_run:
                         break
                     count += 1
                     _check_not_endless(count)
+            except asyncio.CancelledError:
+                self._errors.clear()
+                raise
             finally:
                 runner.close()
                 worker._runner = own_runner
         return count
-
-    async def _run_next_in(self, thread: ThreadPoolExecutor, runner: _TestLoopRunner) -> bool:
-        """Runs one job in `thread`, and returns whether there was one."""
-        context = contextvars.copy_context()
-        queues = self._queues()
-        run = asyncio.wrap_future(thread.submit(lambda: context.run(self.worker._run_one, queues)))
-        try:
-            # A handler's timeout is a Unix signal to the other thread. Python runs signal handlers
-            # only in the main thread, so this thread must wake up regularly.
-            while not run.done():
-                await asyncio.wait([run], timeout=_POLL_SECONDS)
-            return run.result()
-        except asyncio.CancelledError:
-            while not run.done():  # repeated, because the handler may not have started yet
-                runner.cancel_handler()
-                await asyncio.wait([run], timeout=_POLL_SECONDS)
-            self._errors.clear()
-            raise
 
     def _queues(self) -> list[str]:
         self.queue._store_committed()
@@ -346,79 +310,9 @@ class JobTester:
         return result
 
 
-class _TestLoopRunner(Runner):
-    """Used by a worker in another thread to run coroutines on the test's event loop."""
-
-    def __init__(self, core: _core.Worker, loop: asyncio.AbstractEventLoop) -> None:
-        super().__init__(core)
-        self._test_loop = loop
-        self._awaited: Future[tuple[bool, Any]] | None = None
-        # Without a callback, a timeout would raise in the main thread, which runs the test.
-        core.set_cancel_callback(self.cancel_handler)
-
-    def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
-        """Blocks until `value` is done. Returns (True, its result) or (False, its exception)."""
-
-        async def run() -> tuple[bool, Any]:
-            try:
-                return True, await await_result(value)
-            except BaseException as error:  # SystemExit would stop the test's loop
-                return False, error
-
-        awaited = self._awaited = asyncio.run_coroutine_threadsafe(run(), self._test_loop)
-        finished, _ = self._core.call(awaited.result, ())  # timeouts apply only inside call()
-        return awaited.result() if finished else (False, asyncio.CancelledError())
-
-    def cancel_handler(self) -> None:
-        if self._awaited is not None and not self._awaited.done():
-            self.cancelled = True
-            self._awaited.cancel()
-
-    def allow_reuse(self, job: _core.Job) -> None:
-        """Declares that an interrupted job stopped cleanly, so the worker may run further jobs."""
-        job._set_cooperative()
-
-    def close(self) -> None:
-        self._core.set_cancel_callback(None)
-
-
 def _check_not_endless(jobs_run: int) -> None:
     if jobs_run > _MAX_JOBS:
         raise AssertionError(f"jobs are still pending after {_MAX_JOBS} have run")
-
-
-def _is_django_project() -> bool:
-    apps = getattr(sys.modules.get("django.apps"), "apps", None)
-    has_task_api = "jobqueue.django.backend" in sys.modules
-    return bool(has_task_api and apps and apps.ready and apps.is_installed("jobqueue.django"))
-
-
-def _name_of(task: object) -> str | None:
-    name = task.name if isinstance(task, Task) else task
-    if _is_django_project():
-        name = getattr(task, "module_path", name)
-    if name is not None and not isinstance(name, str):
-        raise TypeError(f"expected a @task or a job name, got {type(task).__name__}")
-    return name
-
-
-def _with_arguments(task: object, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
-    """Returns the jobs whose payload has these arguments."""
-    # For `def send(copies=1)`, the selection copies=1 also matches a call without `copies`.
-    defaults = set()
-    if isinstance(task, Task):
-        task._signature.bind_partial(**arguments)  # raises TypeError for an unknown parameter
-        parameters = task._signature.parameters.values()
-        defaults = {p.name for p in parameters if (p.name, p.default) in arguments.items()}
-        arguments = task._arguments.encode(arguments)
-    expected = _core.decode(_core.encode(arguments))  # for example, a tuple becomes a list
-    return [job for job in jobs if _contains(job.payload, expected, defaults)]
-
-
-def _contains(payload: Any, expected: dict[str, Any], defaults: set[str]) -> bool:
-    """Whether the payload has the expected values. The keys in `defaults` may also be absent."""
-    values = payload if isinstance(payload, dict) else {}
-    return all(values[k] == v if k in values else k in defaults for k, v in expected.items())
 
 
 def _format_jobs(jobs: list[JobInfo]) -> str:
