@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Returns a queue's jobs in the order of their pushes, which no listing of a store has. copy.c
+ * Returns a queue's jobs in the order of their pushes, which no listing of a store has. A copy
  * needs it to preserve that order in another store. Up to MAX_PAGE_BYTES of jobs stay in memory. Of
  * further jobs only the sort key and id are kept, and each is read again when its turn comes.
  *

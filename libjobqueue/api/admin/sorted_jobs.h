@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sorts a queue's jobs into the order of their pushes, so that copy.c can preserve that order in
+ * Sorts a queue's jobs into the order of their pushes, so that copy_jobs.c can keep that order in
  * another store. A store lists jobs page by page, and in other orders.
  *
  * Pass every page to jobq__sorted_jobs_add, then call jobq__sorted_jobs_next until it returns no

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Copies the jobs of a queue from one store to another, for "jobqueue copy" (copy.c).
+ *
+ * The order of the writes matters for some jobs, so the source is listed up to three times. Each of
+ * these passes writes the jobs that choose_pass assigns to it.
+ */
+#include "api/admin/copy_jobs.h"
+
+#include "api/admin/sorted_jobs.h"
+#include "util/error.h"
+
+typedef enum {
+    /* Dead jobs, and jobs with the push option `group`. They must run in push order when they are
+     * retried or unblocked. The target infers that order from the order in which they are written,
+     * so they have to be sorted first. */
+    PASS_SORTED,
+    /* The other jobs, in the order in which the source lists them. */
+    PASS_UNSORTED,
+    /* "Successors": jobs that wait for a unique key. The job that holds it must exist first. */
+    PASS_SUCCESSORS
+} copy_pass;
+
+/* One pass over the jobs of a queue. */
+typedef struct {
+    jobq__job_copier *copier;
+    jobq_slice queue;
+    copy_pass kind;
+    bool saw_successor; /* output: the queue needs PASS_SUCCESSORS */
+} pass_state;
+
+static copy_pass choose_pass(const jobq_record *job)
+{
+    if (job->unique_role == JOBQ_UNIQUE_SUCCESSOR)
+        return PASS_SUCCESSORS;
+    if (job->state == JOBQ_DEAD || (job->group.p && job->state != JOBQ_DONE))
+        return PASS_SORTED;
+    return PASS_UNSORTED;
+}
+
+/* Fills copier->abandoned. The source has no live worker, so every lease in it has expired. */
+static int list_abandoned_jobs(jobq__job_copier *copier)
+{
+    jobq_batch leases = {0};
+    int rc = jobq__store_leases(copier->source, &leases);
+
+    for (const jobq_worker_record *w = leases.first_worker; w && rc == 0; w = w->next)
+        rc = jobq__store_list_reserved(copier->source, w->id, &copier->abandoned);
+    jobq__batch_free(&leases);
+    return rc;
+}
+
+int jobq__job_copier_start(jobq__job_copier *copier)
+{
+    const int rc = jobq__store_now(copier->source, &copier->started_at_ms);
+
+    return rc ? rc : list_abandoned_jobs(copier);
+}
+
+void jobq__job_copier_free(jobq__job_copier *copier)
+{
+    jobq__batch_free(&copier->abandoned);
+}
+
+/* Corrects the copy of a job that is listed as ready. The source also lists a job as ready if its
+ * worker has died or its delay has ended, before any worker has updated the job accordingly. */
+static void adjust_ready_job(const jobq__job_copier *copier, jobq_record *job)
+{
+    /* Count a crash if a dead worker had the job. The store does not say whether the job had
+     * started. Assume that it had, so that it cannot run more often than max_crashes allows. The
+     * search is skipped if the job's delivery count (`fence`) is 0. */
+    for (const jobq_record *other = copier->abandoned.first; other && job->fence;
+         other = other->next)
+        if (jobq__slice_equal(job->id, other->id)) {
+            job->was_rescued = true;
+            job->counters.crashes++;
+            job->counters.stalls = 0; /* consecutive deliveries lost before the job started */
+        }
+    /* A job of a group may run only after the group's limits have "admitted" it. If a job is listed
+     * as ready without that flag, its delay has merely ended. It is copied as a delayed job, so
+     * that the target checks the limits. */
+    if (job->group.p && !(job->admission & JOBQ_ADMISSION_ADMITTED))
+        job->state = JOBQ_DELAYED;
+}
+
+/* Returns 1 if the job belongs to another pass or has been copied already, 0 if it must be copied
+ * now, or an error code. */
+static int must_skip_job(const jobq__job_copier *copier, copy_pass pass, const jobq_record *job)
+{
+    if (choose_pass(job) != pass)
+        return 1;
+    /* A job that became due during the copy may have been copied with the delayed jobs. */
+    if (job->state == JOBQ_READY && job->available_at_ms > copier->started_at_ms)
+        return jobq__has_same_job(copier->target, job);
+    return 0;
+}
+
+/* Adds the job's attachments (its stored steps and signals) to its record. */
+static int load_attachments(const pass_state *pass, jobq_record *job, jobq_batch *memory)
+{
+    jobq_attachments read = {.queue = pass->queue, .id = job->id, .read = true, .out = memory};
+    const int rc = job->has_attachments ? jobq__store_attachments(pass->copier->source, &read) : 0;
+
+    job->attachments = read.items;
+    job->attachment_count = read.item_count;
+    return rc;
+}
+
+/* Writes the collected jobs to the target, and empties the list. */
+static int flush_jobs(jobq__job_copier *copier, jobq_restore *restore)
+{
+    int rc;
+
+    if (restore->job_count == 0)
+        return 0;
+    rc = jobq__store_restore(copier->target, restore);
+    if (!jobq__queue_is_internal(restore->queue))
+        copier->copied += (int64_t)restore->job_count;
+    copier->progress(copier->user_data, copier->copied, copier->total);
+    restore->job_count = 0;
+    return rc;
+}
+
+/* Copies the page's jobs that belong to the current pass, in writes of a few megabytes. */
+static int copy_page(jobq_batch *page, void *context)
+{
+    pass_state *pass = context;
+    jobq__job_copier *copier = pass->copier;
+    jobq_record *jobs = jobq_batch_alloc(page, (page->count + 1) * sizeof(*jobs));
+    jobq_restore restore = {.queue = pass->queue, .jobs = jobs};
+    size_t bytes = 0;
+    int rc = 0;
+
+    if (!jobs)
+        return jobq__error_nomem();
+    for (jobq_record *job = page->first; job && rc == 0; job = job->next) {
+        const int is_skipped = must_skip_job(copier, pass->kind, job);
+
+        pass->saw_successor |= choose_pass(job) == PASS_SUCCESSORS;
+        if (is_skipped < 0)
+            return is_skipped;
+        if (is_skipped)
+            continue;
+
+        rc = load_attachments(pass, job, page);
+        if (rc < 0)
+            return rc;
+        if (job->state == JOBQ_READY)
+            adjust_ready_job(copier, job);
+        jobs[restore.job_count++] = *job;
+
+        bytes += job->body.n + job->stored_result.n;
+        for (size_t i = 0; i < job->attachment_count; i++)
+            bytes += job->attachments[i].value.n;
+        if (bytes >= JOBQ__WALK_PAGE_BYTES) {
+            rc = flush_jobs(copier, &restore);
+            bytes = 0;
+        }
+    }
+    return rc < 0 ? rc : flush_jobs(copier, &restore);
+}
+
+static bool needs_sorting(const jobq_record *job)
+{
+    return choose_pass(job) == PASS_SORTED;
+}
+
+static int collect_page(jobq_batch *page, void *sorted_jobs)
+{
+    return jobq__sorted_jobs_add(sorted_jobs, page, needs_sorting);
+}
+
+/* Runs PASS_SORTED: collects all of its jobs, and then copies them in push order. */
+static int copy_sorted_jobs(jobq__stored_queue source, pass_state *pass)
+{
+    const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_DONE);
+    jobq__sorted_jobs sorted = {.store = source.store, .queue = source.name};
+    jobq_batch page = {0};
+    int rc = jobq__walk_jobs(source, skipped_states, /* brief */ false, collect_page, &sorted);
+
+    do {
+        rc = rc ? rc : jobq__sorted_jobs_next(&sorted, JOBQ__WALK_PAGE_ITEMS, &page);
+        rc = rc ? rc : copy_page(&page, pass);
+    } while (rc == 0 && page.count > 0);
+    jobq__batch_free(&page);
+    jobq__sorted_jobs_free(&sorted);
+    return rc;
+}
+
+int jobq__job_copier_copy_queue(jobq__job_copier *copier, jobq__stored_queue source)
+{
+    /* The second pass skips the states whose jobs all belong to the first. */
+    const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
+    pass_state sorted = {.copier = copier, .queue = source.name, .kind = PASS_SORTED};
+    pass_state unsorted = {.copier = copier, .queue = source.name, .kind = PASS_UNSORTED};
+    pass_state successors = {.copier = copier, .queue = source.name, .kind = PASS_SUCCESSORS};
+    int rc = copy_sorted_jobs(source, &sorted);
+
+    rc = rc ? rc : jobq__walk_jobs(source, skipped_states, /* brief */ false, copy_page, &unsorted);
+    /* The store lists successors among the delayed jobs. */
+    if (rc == 0 && (sorted.saw_successor || unsorted.saw_successor))
+        rc = jobq__walk_state(source, JOBQ_DELAYED, /* brief */ false, copy_page, &successors);
+    return rc;
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Counts, empties and copies journals for "jobqueue copy".
+ *
+ * A journal is a queue's list of job events, such as "job 7 has ended", that workers have yet to
+ * apply to the queue's limits, chains and batches.
+ */
+#ifndef JOBQ_API_ADMIN_COPY_JOURNAL_H
+#define JOBQ_API_ADMIN_COPY_JOURNAL_H
+
+#include "api/admin/store_walk.h"
+
+/* Adds the number of the journal's entries to *total. */
+int jobq__count_journal(jobq__stored_queue queue, int64_t *total);
+int jobq__empty_journal(jobq__stored_queue queue);
+/* Replaces the journal of `target` with that of `source`. */
+int jobq__copy_journal(jobq__stored_queue source, jobq__stored_queue target);
+
+#endif
