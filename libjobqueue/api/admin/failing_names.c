@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists the job names that are failing now, each with its last error.
+ *
+ * It reads two kinds of entries from the activity log, the table of statistics that workers write:
+ *
+ * - JOBQ__ACTIVITY_NAME counts a name's completed and failed attempts, which gives the ranking.
+ * - JOBQ__ACTIVITY_FAILURE says which job of that name failed last (`data`), and when (`peak`).
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/name_metrics.h"
+#include "core/job/job_error.h"
+#include "util/error.h"
+
+enum { MINUTE_MS = 60000 };
+
+static int compare_most_failures(const void *left, const void *right)
+{
+    const jobq_name_metrics *a = left, *b = right;
+
+    if (a->failed != b->failed)
+        return a->failed > b->failed ? -1 : 1;
+    /* Ties keep their alphabetical order. Comparing the addresses achieves that, because
+     * jobq__sum_name_metrics has stored the strings in that order. */
+    return (a->queue > b->queue) - (a->queue < b->queue);
+}
+
+/* Whether a job name no longer counts as failing: it has not failed for a minute, some of its jobs
+ * have completed, and `job`, the one that failed last, is done or deleted (NULL). */
+static bool has_recovered(const jobq_failing_name *failing, const jobq_record *job, int64_t now_ms)
+{
+    return failing->failed_at_ms < now_ms - MINUTE_MS && failing->metrics->done > 0 &&
+           (!job || job->state == JOBQ_DONE);
+}
+
+static const jobq_activity *find_last_failure(const jobq_activity_range *failures,
+                                              const jobq_name_metrics *metrics)
+{
+    for (const jobq_activity *entry = failures->entries; entry; entry = entry->next)
+        if (jobq__activity_is_in_series(entry, metrics->queue, metrics->name))
+            return entry; /* the list is newest first */
+    return NULL;
+}
+
+/* Passes a job name and its last error to `visit` and increments *visited, unless the name has
+ * recovered. `failures` has the FAILURE entries of all names. */
+static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
+                         const jobq_activity_range *failures, int64_t now_ms,
+                         jobq_failing_visitor visit, void *user_data, size_t *visited)
+{
+    const jobq_activity *entry = find_last_failure(failures, metrics);
+    jobq_failing_name failing = {.metrics = metrics};
+    jobq_batch found = {0};
+    jobq__job_error error;
+    const char *id;
+    int rc;
+
+    if (!entry || entry->data.n == 0) /* the name first failed after `failures` was read */
+        return 0;
+
+    /* The data is the id of the job, optionally followed by a NUL and the class of its error. */
+    id = entry->data.p;
+    failing.failed_at_ms = entry->peak;
+    if (strlen(id) + 1 < entry->data.n)
+        failing.error_class = id + strlen(id) + 1;
+
+    /* Only the job has the error message. Search all queues, because it may have been moved. */
+    rc = jobq__store_find_brief(queue->store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
+    if (rc == 0 && found.first) {
+        failing.job_id = id;
+        if (jobq__job_error_read(found.first->error, &found.arena, &error)) {
+            failing.error_class = error.class_name.p;
+            failing.error_message = error.message.p;
+        }
+    }
+    if (rc == JOBQ_ENOTFOUND)
+        rc = 0;
+    if (rc == 0 && !has_recovered(&failing, found.first, now_ms)) {
+        visit(user_data, &failing);
+        (*visited)++;
+    }
+    jobq__batch_free(&found);
+    return jobq__count_if_failed(queue, rc);
+}
+
+/* Reads the metrics of each job name, sorted with the most failed attempts first. */
+static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int64_t from_ms,
+                                  jobq_batch *memory, jobq_name_metrics **list_out,
+                                  size_t *count_out)
+{
+    jobq_activity_range range = jobq__activity_since(JOBQ__ACTIVITY_NAME, from_ms, memory);
+    int rc = jobq__activity_read(queue, queue_name, &range);
+
+    if (rc == 0)
+        rc = jobq__sum_name_metrics(&range, list_out, count_out);
+    if (rc == 0 && *count_out > 0)
+        qsort(*list_out, *count_out, sizeof(**list_out), compare_most_failures);
+    return rc;
+}
+
+/* Calls `visit` for up to `limit` job names that are failing now, most failed attempts first. */
+int jobq_queue_failing(jobq_queue *queue, const char *queue_name, size_t limit,
+                       jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
+{
+    jobq_batch memory = {0};
+    jobq_activity_range failures;
+    jobq_name_metrics *list = NULL;
+    size_t count = 0, visited = 0;
+    int64_t from_ms, now_ms = 0;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    /* Cover the current ten-minute period and the previous one. */
+    from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
+    *span_ms_out = now_ms - from_ms;
+
+    failures = jobq__activity_since(JOBQ__ACTIVITY_FAILURE, from_ms, &memory);
+    rc = rc < 0 ? rc : jobq__activity_read(queue, queue_name, &failures);
+    if (rc == 0 && failures.entries)
+        rc = rank_names_by_failures(queue, queue_name, from_ms, &memory, &list, &count);
+
+    for (size_t i = 0; i < count && visited < limit && list[i].failed > 0 && rc >= 0; i++)
+        rc = visit_failing(queue, &list[i], &failures, now_ms, visit, user_data, &visited);
+    jobq_name_metrics_free(list);
+    jobq__batch_free(&memory);
+    return rc < 0 ? rc : 0;
+}
