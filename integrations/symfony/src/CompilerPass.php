@@ -30,7 +30,9 @@ final class CompilerPass implements CompilerPassInterface
     public function process(ContainerBuilder $container, mixed ...$arguments): void
     {
         $this->extendBuses($container);
-        $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
+        $hasBatchHandlers = self::hasBatchHandlers($container);
+        $container->getDefinition('jobqueue.pool_planner')->addArgument($hasBatchHandlers);
+        $container->getDefinition('jobqueue.pool_runner')->addArgument($hasBatchHandlers);
         $this->replaceErrorListener($container);
         $this->addFailureTransports($container);
         $this->addConnections($container);

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\DuplicateJob;
+use JobQueue\Symfony\Steps\DeadJobStamp;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Event\ConsoleTerminateEvent;
@@ -24,12 +25,12 @@ final class DeadJobRetries
     /** @var array<string, string> the reasons, by job id */
     private array $skipped = [];
 
-    public function __construct(private readonly LoggerInterface $logger) {}
+    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger) {}
 
     public function retry(Transport $transport, string $id): void
     {
         try {
-            $wasRequeued = $transport->requeue($id);
+            $wasRequeued = $transport->jobs->requeue($id);
             $this->logger->warning(
                 $wasRequeued
                     ? 'Message {id} is back in the queue "{queue}", where a worker will handle it.'
@@ -41,7 +42,20 @@ final class DeadJobRetries
         }
     }
 
-    public function skip(string $id, string $reason): void
+    /** Retries the dead job to which a copy in a failure transport refers. */
+    public function retryOriginal(DeadJobStamp $dead): void
+    {
+        $transport = $this->transports->find($dead->transportName);
+        if (!$transport) {
+            $this->skip($dead->id, "\"$dead->transportName\" is no longer a jobqueue transport");
+        } elseif ($transport->jobs->isCancelled($dead->id)) {
+            $this->skip($dead->id, "it was cancelled; to run it, use \"jobqueue retry $dead->id\"");
+        } else {
+            $this->retry($transport, $dead->id);
+        }
+    }
+
+    private function skip(string $id, string $reason): void
     {
         $this->skipped[$id] = $reason;
         $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $reason]);

@@ -38,7 +38,7 @@ final class FailedMessageEraser
      */
     public function noteFailure(): void
     {
-        if ($this->transports->failureTransportsOutside($this->transport)) {
+        if ($this->transports->failures->transportsOutside($this->transport)) {
             QueueInternals::noteExternalRecords($this->transport->store, self::FRAMEWORK, self::NOTICE);
         }
     }
@@ -54,7 +54,7 @@ final class FailedMessageEraser
     {
         $scratch = new Queue('memory:', ['maxPayload' => TransportFactory::MAX_PAYLOAD_BYTES]);
         $count = $kept = 0;
-        foreach ($this->transports->failureTransportsOutside($this->transport) as $name => $receiver) {
+        foreach ($this->transports->failures->transportsOutside($this->transport) as $name => $receiver) {
             if (!($receiver instanceof ListableReceiverInterface)) {
                 throw new RuntimeException("the failure transport \"$name\" cannot list its messages");
             }

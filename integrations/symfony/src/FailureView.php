@@ -113,7 +113,7 @@ final class FailureView implements
     public function find(mixed $id, mixed ...$arguments): ?Envelope
     {
         foreach (($this->sources)() as $name => $source) {
-            $info = $source->info($id);
+            $info = $source->jobs->find($id);
             if ($info?->state === State::Dead) {
                 return self::envelopeOf($name, $source, $info);
             }
@@ -125,7 +125,7 @@ final class FailureView implements
     public function getMessageCount(mixed ...$arguments): int
     {
         return $this->own->getMessageCount() +
-            array_sum(array_map(static fn(Transport $source) => $source->stats()->dead, ($this->sources)()));
+            array_sum(array_map(static fn(Transport $source) => $source->jobs->stats()->dead, ($this->sources)()));
     }
 
     public function setup(mixed ...$arguments): void
@@ -136,7 +136,7 @@ final class FailureView implements
     /** @return \Generator<int, Envelope> the copies in this transport's own queue, and then the dead jobs */
     private function unvisitedEnvelopes(): \Generator
     {
-        foreach ($this->own->jobs(State::Ready) as $info) {
+        foreach ($this->own->jobs->inState(State::Ready) as $info) {
             if (!isset($this->visited[$info->id])) {
                 yield $this->own->inspect($info);
             }
@@ -171,7 +171,7 @@ final class FailureView implements
     private function loadUnvisited(string $name, Transport $source, array $ids): \Generator
     {
         foreach ($ids as $id) {
-            $info = isset($this->visited[$id]) ? null : $source->info($id);
+            $info = isset($this->visited[$id]) ? null : $source->jobs->find($id);
             if ($info?->state === State::Dead) {
                 yield $name => [$source, $info];
             } else {
@@ -189,7 +189,7 @@ final class FailureView implements
     private static function readDeadIds(Transport $source): array
     {
         $jobs = [];
-        foreach ($source->jobs(State::Dead) as $info) {
+        foreach ($source->jobs->inState(State::Dead) as $info) {
             $jobs[] = ['id' => $info->id, 'sent' => $info->enqueuedAt->format('Uv')];
         }
         // The sort is stable, so among jobs that were sent in the same millisecond, the earliest failure comes first.
@@ -225,21 +225,10 @@ final class FailureView implements
 
         return FlattenException::createFromThrowable(new \Exception($message))
             ->setClass($info->lastError['class'] ?? (string) $info->reason)
-            ->setCode(self::errorCodeOf($info))
+            ->setCode(ProgressNote::errorCode($info->progress['note'] ?? ''))
             ->setFile($file)
             ->setLine($line)
             ->setTrace(self::parseTrace($info->lastError['trace'] ?? ''), $file, $line);
-    }
-
-    /** A stored error has no field for the exception's code, so Transport writes the code to the progress note. */
-    private static function errorCodeOf(JobInfo $info): int|string
-    {
-        if (!preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match)) {
-            return 0;
-        }
-        $code = json_decode($match[1]);
-
-        return is_int($code) || is_string($code) ? $code : 0;
     }
 
     /**

@@ -7,16 +7,22 @@ namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Doctrine\Connections;
-use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Doctrine\SchemaCommands;
+use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Fallback\Consumer;
 use JobQueue\Symfony\Fallback\Fallback;
 use JobQueue\Symfony\Pool\ApplicationFiles;
 use JobQueue\Symfony\Pool\DisconnectCheck;
+use JobQueue\Symfony\Pool\PoolPlanner;
+use JobQueue\Symfony\Pool\PoolRunner;
 use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
+use JobQueue\Symfony\Steps\ChildDispatcher;
 use JobQueue\Symfony\Steps\ChildMiddleware;
+use JobQueue\Symfony\Steps\CurrentMessage;
 use JobQueue\Symfony\Steps\DeferredDispatchGuard;
+use JobQueue\Symfony\Steps\SignalSender;
+use JobQueue\Symfony\Steps\StepGuard;
 use JobQueue\Symfony\Steps\StepMiddleware;
 use JobQueue\Symfony\Steps\StepRetries;
 use JobQueue\Symfony\Steps\SuspensionBoundary;
@@ -89,14 +95,23 @@ final class JobQueueSymfonyBundle extends AbstractBundle
         $services
             ->set(Steps::class)
             ->args([
-                service('jobqueue.step_middleware'),
+                service('jobqueue.current_message'),
                 service('jobqueue.step_retries'),
-                service('jobqueue.transports'),
-                service('jobqueue.store_connections'),
-                service('messenger.routable_message_bus'),
-                service('messenger.senders_locator'),
+                inline_service(ChildDispatcher::class)->args([
+                    service('jobqueue.current_message'),
+                    service('jobqueue.transports'),
+                    service('messenger.routable_message_bus'),
+                    service('messenger.senders_locator'),
+                ]),
+                inline_service(SignalSender::class)->args([
+                    service('jobqueue.transports'),
+                    service('jobqueue.store_connections'),
+                    $isDevelopment,
+                ]),
                 $isDevelopment,
             ])
+            ->set('jobqueue.current_message', CurrentMessage::class)
+            ->args([$isDevelopment])
             ->set('jobqueue.step_retries', StepRetries::class)
             ->args([
                 service('messenger.retry_strategy_locator'),
@@ -106,22 +121,26 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
-            ->args([service('jobqueue.step_middleware')])
+            ->args([service('jobqueue.current_message')])
             ->set('jobqueue.step_middleware', StepMiddleware::class)
             ->args([
-                service('jobqueue.transports'),
+                service('jobqueue.current_message'),
+                inline_service(StepGuard::class)->args([
+                    service('jobqueue.current_message'),
+                    service('jobqueue.connections'),
+                ]),
                 service('jobqueue.connections'),
                 service('jobqueue.dead_job_retries'),
                 service('logger'),
             ])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.dead_job_retries', DeadJobRetries::class)
-            ->args([service('logger')])
+            ->args([service('jobqueue.transports'), service('logger')])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.child_middleware', ChildMiddleware::class)
             ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
-            ->args([service('jobqueue.step_middleware')]);
+            ->args([service('jobqueue.current_message')]);
 
         // The helper for the application's tests.
         $services
@@ -198,7 +217,11 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.worker_mode', WorkerMode::class)
-            ->set('jobqueue.work_command', WorkCommand::class)
+            ->set('jobqueue.application_files', ApplicationFiles::class)
+            ->args([service('kernel')])
+            ->set('jobqueue.pool_planner', PoolPlanner::class)
+            ->args([service('jobqueue.transports'), $config['pools']])
+            ->set('jobqueue.pool_runner', PoolRunner::class)
             ->args([
                 service('messenger.routable_message_bus'),
                 tagged_locator('messenger.bus'),
@@ -207,16 +230,22 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('logger'),
                 service('messenger.listener.reset_services'),
                 service('cache.messenger.restart_workers_signal'),
-                service('jobqueue.connections'),
                 service('jobqueue.worker_mode'),
-                service('jobqueue.fallback_consumer')->nullOnInvalid(),
                 service('messenger.rate_limiter_locator')->nullOnInvalid(),
-                $config['pools'],
-                inline_service(ApplicationFiles::class)->args([service('kernel')]),
+                service('jobqueue.application_files'),
                 service('jobqueue.limits'),
             ])
-            ->tag('console.command')
-            ->tag('monolog.logger', ['channel' => 'messenger']);
+            ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.work_command', WorkCommand::class)
+            ->args([
+                service('jobqueue.pool_planner'),
+                service('jobqueue.pool_runner'),
+                service('jobqueue.transports'),
+                service('jobqueue.connections'),
+                service('jobqueue.fallback_consumer')->nullOnInvalid(),
+                service('jobqueue.application_files'),
+            ])
+            ->tag('console.command');
 
         // In development, files replace the transports if the PHP extension is not loaded.
         if ($isDevelopment) {

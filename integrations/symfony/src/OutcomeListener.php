@@ -110,10 +110,10 @@ final class OutcomeListener implements EventSubscriberInterface
         if (!$stamp || $stamp->settled || $event->willRetry()) {
             return;
         }
-        if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
+        if (!$this->transports->failures->copiesFailuresOf($event->getReceiverName())) {
             // No failure transport takes a copy, so the dead job is the only record.
             $stamp->deadJobError = $event->getThrowable();
-        } elseif ($stamp->endsCancelled || $stamp->transport->isCancelled($stamp->id)) {
+        } elseif ($stamp->endsCancelled || $stamp->transport->jobs->isCancelled($stamp->id)) {
             // A cancelled message must not run again from the failure transport, so it only becomes a dead job.
             $stamp->deadJobError = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
@@ -122,7 +122,7 @@ final class OutcomeListener implements EventSubscriberInterface
             $this->makeCopyErasable($event, $stamp);
             // The copy normally replaces the job. But it cannot hold saved steps or the link to a parent job, so a job
             // that has those stays too, and the copy refers to it.
-            if ($stamp->transport->mustKeep($stamp)) {
+            if (self::mustKeep($stamp)) {
                 $stamp->deadJobError = $event->getThrowable();
                 $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
             }
@@ -148,7 +148,7 @@ final class OutcomeListener implements EventSubscriberInterface
     private function saveSucceededHandlers(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
         try {
-            $succeeded = Transport::noteOf($event->getEnvelope());
+            $succeeded = ProgressNote::of($event->getEnvelope());
             // `fence` counts deliveries. An earlier delivery may have saved a list, which even an empty one replaces.
             $wasDeliveredBefore = $stamp->job?->fence > 1;
             if ($succeeded !== '' || $wasDeliveredBefore) {
@@ -181,6 +181,19 @@ final class OutcomeListener implements EventSubscriberInterface
                 'id' => $stamp->id,
                 'error' => $e->getMessage(),
             ]);
+        }
+    }
+
+    /** Whether the job has steps, signals or a parent, which a copy would lack. True if the store cannot be read. */
+    private static function mustKeep(JobStamp $stamp): bool
+    {
+        try {
+            return $stamp->job &&
+                ($stamp->stepHandler !== null ||
+                    $stamp->job->flowId !== null ||
+                    $stamp->transport->store->steps($stamp->id));
+        } catch (QueueException) {
+            return true;
         }
     }
 }

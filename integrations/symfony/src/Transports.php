@@ -14,18 +14,17 @@ use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
- * Finds the application's jobqueue transports, and knows which failure transport serves which transport.
+ * Finds the application's jobqueue transports among all of Messenger's.
  *
  * A transport "of another kind" is not jobqueue's, such as Doctrine's. A store is the database or Redis server that
  * holds the jobs of a jobqueue transport.
- *
- * A failure transport works in one of two ways. One of another kind stores a copy of each failed message. One of
- * jobqueue normally stores nothing: the message stays in its queue as a "dead" job, which a FailureView lists.
  *
  * @internal
  */
 final class Transports
 {
+    public readonly FailureRouting $failures;
+
     /**
      * The transports that TransportFactory has passed to add(). They cannot be recognized by the class of their
      * service, because the application may decorate it.
@@ -37,7 +36,7 @@ final class Transports
     /** @var array<string, object> the transports of any kind that find() has loaded, by name */
     private array $loaded = [];
 
-    /** @var array<string, FailureView> by name */
+    /** @var array<string, FailureView> by name, the jobqueue failure transports, which list the failed jobs */
     private array $failureViews = [];
 
     /**
@@ -49,9 +48,17 @@ final class Transports
     public function __construct(
         private readonly ServiceProviderInterface $receivers,
         private readonly array $failureNames = [],
-        private readonly ?ServiceProviderInterface $failureTransports = null,
-        private readonly array $withOwnFailureTransport = [],
-    ) {}
+        ?ServiceProviderInterface $failureTransports = null,
+        array $withOwnFailureTransport = [],
+    ) {
+        $this->failures = new FailureRouting(
+            $this,
+            $receivers,
+            $failureNames,
+            $failureTransports,
+            $withOwnFailureTransport,
+        );
+    }
 
     /** Records a new transport, and returns the object that Messenger uses for it. */
     public function add(string $name, Transport $transport): Transport|FailureView
@@ -68,7 +75,7 @@ final class Transports
             return $transport;
         }
 
-        return $this->failureViews[$name] = new FailureView($transport, fn() => $this->servedBy($name));
+        return $this->failureViews[$name] = new FailureView($transport, fn() => $this->failures->servedBy($name));
     }
 
     /** @return array<string> the names of all transports, of any kind */
@@ -196,100 +203,15 @@ final class Transports
         return $this->failureViews[$name] ?? null;
     }
 
-    /**
-     * Returns whether the failed messages of the transport $name are copied to a different transport. A jobqueue
-     * failure transport takes copies only if it has the setting failure_transport itself, which shows that it is meant
-     * to be consumed.
-     */
-    public function copiesFailuresOf(string $name): bool
-    {
-        $failureName = $this->failureNameOf($name) ?? $name;
-
-        return $failureName !== $name &&
-            (!$this->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
-    }
-
-    /** @return array<string, object> by name, the failure transports that are of another kind or in another store */
-    public function failureTransportsOutside(Transport $transport): array
-    {
-        $outside = [];
-        foreach ($this->failureNames as $name) {
-            $own = $this->find($name);
-            if ($own?->location !== $transport->location) {
-                $outside[$name] = $own ?? $this->receivers->get($name);
-            }
-        }
-
-        return $outside;
-    }
-
-    /**
-     * Refuses to consume a failure transport that lists dead jobs, because a worker would never receive them.
-     *
-     * @throws InvalidArgumentException
-     */
-    public function checkConsumable(string $name): void
-    {
-        if (!in_array($name, $this->failureNames, true)) {
-            return;
-        }
-        foreach (array_keys($this->servedBy($name)) as $source) {
-            if ($source !== $name && !$this->copiesFailuresOf($source)) {
-                throw new InvalidArgumentException(
-                    "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
-                        'Retry them with messenger:failed:retry. To consume later failures, ' .
-                        "add \"failure_transport: $name\" (or the transport for messages that fail again) " .
-                        "under framework.messenger.transports.$name.",
-                );
-            }
-        }
-    }
-
+    /** Stops messenger:consume if it names a failure transport that cannot be consumed. */
     public function checkConsumeCommand(ConsoleCommandEvent $event): void
     {
         if ($event->getCommand()?->getName() === 'messenger:consume') {
             /** @var list<string> $names */
             $names = $event->getInput()->getArgument('receivers');
             foreach ($names as $name) {
-                $this->checkConsumable($name);
+                $this->failures->checkConsumable($name);
             }
         }
-    }
-
-    /**
-     * Returns the jobqueue transports whose dead jobs the failure transport lists. That includes the failure transport
-     * itself, unless it names another one for its own failures.
-     *
-     * @return array<string, Transport> by name; only the first of those that share a queue
-     */
-    private function servedBy(string $failureName): array
-    {
-        $sources = $seenQueues = [];
-        foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
-            $servesItself = $name === $failureName && !in_array($name, $this->withOwnFailureTransport, true);
-            $isServed = $servesItself || $this->failureNameOf($name) === $failureName;
-            $source = $isServed ? $this->find($name) : null;
-            if ($source && !isset($seenQueues[$source->storeKey][$source->queue])) {
-                $seenQueues[$source->storeKey][$source->queue] = true;
-                $sources[$name] = $source;
-            }
-        }
-
-        return $sources;
-    }
-
-    /** Returns the name of the failure transport of the transport $name, or null if it has none. */
-    private function failureNameOf(string $name): ?string
-    {
-        if (!$this->failureTransports?->has($name)) {
-            return null;
-        }
-        foreach ($this->failureNames as $failureName) {
-            if ($this->receivers->get($failureName) === $this->failureTransports->get($name)) {
-                return $failureName;
-            }
-        }
-
-        return null;
     }
 }

@@ -22,7 +22,7 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTranspor
  * Under messenger:consume, an exception in a listener ends the worker. Here it is logged, and affects neither the other
  * listeners nor other messages.
  *
- * Pool receives the jobs, and has SteppedWorker run Messenger's loop one iteration (a turn) at a time. Both classes
+ * ChildProcess has SteppedWorker run Messenger's loop one iteration (a turn) at a time. Both classes
  * read the public properties to learn what has happened in the turn.
  *
  * @internal
@@ -35,7 +35,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     /** @var list<object> the messages that could not be sent, which their transport must keep */
     public array $unsentMessages = [];
 
-    /** The first exception from a listener of WorkerRunningEvent. It concerns no message, so Pool handles it. */
+    /** The first exception from a listener of WorkerRunningEvent. It concerns no message (see ChildProcess). */
     public ?\Throwable $runningListenerError = null;
 
     /**

@@ -12,7 +12,7 @@ use Symfony\Component\Filesystem\Filesystem;
  * Lets jobqueue:work consume a transport that is not jobqueue's, such as the Scheduler's.
  *
  * The process pool can only run jobs. This class gives it a temporary SQLite queue with a single job, which polls that
- * transport and then releases itself to run again (see Pool::poll()). The transport thus gets the pool's timeout,
+ * transport and then releases itself to run again (see Poller). The transport thus gets the pool's timeout,
  * memory limit, shutdown and restarts.
  *
  * @internal

@@ -84,7 +84,7 @@ final class PoolSettings
                 'scaleDownAfter' => $this->scaleDownAfter,
                 'weights' => $this->weights ?: null,
                 'timeout' => $this->timeout,
-                // A polling pool would count polls, so WorkCommand counts its messages with a listener instead.
+                // A polling pool would count polls, so PoolRunner counts its messages with a listener instead.
                 'recycleJobs' => $this->polls ? 0 : $this->limit,
                 'recycleTime' => $this->timeLimit,
                 'recycleScope' => $this->recycleScope,

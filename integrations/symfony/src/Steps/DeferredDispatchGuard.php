@@ -19,7 +19,7 @@ use Symfony\Component\Messenger\Stamp\DispatchAfterCurrentBusStamp;
  */
 final class DeferredDispatchGuard implements MiddlewareInterface
 {
-    public function __construct(private readonly StepMiddleware $current) {}
+    public function __construct(private readonly CurrentMessage $current) {}
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {

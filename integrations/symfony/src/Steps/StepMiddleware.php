@@ -8,12 +8,10 @@ namespace JobQueue\Symfony\Steps;
 use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
 use JobQueue\JobUndone;
-use JobQueue\Shared\InPlaceSteps;
 use JobQueue\Symfony\DeadJobRetries;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Throttled;
-use JobQueue\Symfony\Transports;
 use JobQueue\UndoFailed;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
@@ -45,25 +43,9 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
  */
 final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 {
-    // These properties tell the service Steps what is running. This class sets only $envelope. Steps and
-    // SuspensionBoundary set the others.
-
-    /** The message from a jobqueue transport that is being handled. */
-    public ?Envelope $envelope = null;
-
-    /** The name of the step whose function is running. */
-    public ?string $step = null;
-
-    /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
-    public ?Envelope $innermostEnvelope = null;
-
-    /**
-     * Runs the steps of $innermostEnvelope directly if no job can store them, as on sync://. Null until its first step.
-     */
-    public ?InPlaceSteps $stepsWithoutJob = null;
-
     public function __construct(
-        private readonly Transports $transports,
+        private readonly CurrentMessage $current,
+        private readonly StepGuard $guard,
         private readonly Connections $connections,
         private readonly DeadJobRetries $retries,
         private readonly LoggerInterface $logger,
@@ -76,7 +58,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if ($envelope->last(NoAutoAckStamp::class)?->getHandlerDescriptor()->getBatchHandler() === $this) {
             return $envelope;
         }
-        $isNestedDispatch = $this->envelope !== null;
+        $isNestedDispatch = $this->current->envelope !== null;
         $isNewDelivery =
             !$isNestedDispatch &&
             $envelope->last(ConsumedByWorkerStamp::class) &&
@@ -88,18 +70,18 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         // the original is retried instead of the copy.
         $dead = $envelope->last(DeadJobStamp::class);
         if ($dead) {
-            $this->requeueOriginal($dead);
+            $this->retries->retryOriginal($dead);
 
             return $envelope;
         }
         if (!$stamp?->job) {
             return $stack->next()->handle($envelope, $stack);
         }
-        $this->envelope = $envelope;
+        $this->current->envelope = $envelope;
         try {
             return $this->handleOrSuspend($envelope, $stack, $stamp, $stamp->job);
         } finally {
-            $this->envelope = null;
+            $this->current->envelope = null;
         }
     }
 
@@ -114,7 +96,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         $transactionLevels = $this->connections->nestingLevels();
         // The callback must not capture $job or $stamp. That reference cycle would keep the job reserved after its
         // envelope has been dropped.
-        JobInternals::guardSteps($job, fn(string $step) => $this->assertStepAllowed($step, $transactionLevels));
+        JobInternals::guardSteps($job, fn(string $step) => $this->guard->assertStepAllowed($step, $transactionLevels));
 
         $throttled = null;
         try {
@@ -173,7 +155,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     {
         if ($stamp->hasUndos) {
             // This run has reached a step with an undo. Job::isCancelled() may be a second old, so ask the store.
-            $isCancelled = $stamp->transport->isCancelled($job->id);
+            $isCancelled = $stamp->transport->jobs->isCancelled($job->id);
         } else {
             // Only an earlier delivery can have left undos. `fence` counts the deliveries.
             $isCancelled = $job->fence > 1 && $job->isCancelled();
@@ -205,70 +187,6 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             throw new HandlerFailedException($envelope, [
                 new UnrecoverableMessageHandlingException($e->getMessage(), 0, $e),
             ]);
-        }
-    }
-
-    /**
-     * Throws if a step must not be stored now. Only one handler of a message may use steps, because they belong to the
-     * job, so that a second handler would get the first one's results.
-     *
-     * @param array<string, int> $transactionLevels each Doctrine connection's nesting level before the handlers
-     */
-    private function assertStepAllowed(string $step, array $transactionLevels): void
-    {
-        $stamp = $this->envelope?->last(JobStamp::class);
-        if ($stamp?->explicitFailure) {
-            // The handler has caught the exception of Steps::fail(), and tries to go on.
-            throw $stamp->explicitFailure;
-        }
-        $openConnections = array_keys(
-            array_filter(
-                $this->connections->nestingLevels(),
-                static fn(int $level, string $name) => $level > $transactionLevels[$name],
-                ARRAY_FILTER_USE_BOTH,
-            ),
-        );
-
-        $handler = $stamp?->handler;
-        if (!$stamp || !$handler) {
-            throw self::stepError($step, 'only a message handler can use steps');
-        }
-        if ($handler->getBatchHandler() !== null) {
-            throw self::stepError($step, 'a batch handler cannot use steps');
-        }
-        $stamp->stepHandler ??= $handler->getName(); // remembers the first handler that uses a step
-        if ($stamp->stepHandler !== $handler->getName()) {
-            throw self::stepError(
-                $step,
-                "only one handler of a message can use steps, but both $stamp->stepHandler " .
-                    "and {$handler->getName()} do. Dispatch a separate message for each",
-            );
-        }
-        if ($openConnections !== []) {
-            throw self::stepError(
-                $step,
-                "a transaction is open on the connection \"$openConnections[0]\", " .
-                    'and a rollback would not undo the stored step. ' .
-                    'Use a bus without the middleware doctrine_transaction, ' .
-                    'and begin and commit each transaction inside a step',
-            );
-        }
-    }
-
-    private static function stepError(string $step, string $problem): UnrecoverableMessageHandlingException
-    {
-        return new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
-    }
-
-    private function requeueOriginal(DeadJobStamp $dead): void
-    {
-        $transport = $this->transports->find($dead->transportName);
-        if (!$transport) {
-            $this->retries->skip($dead->id, "\"$dead->transportName\" is no longer a jobqueue transport");
-        } elseif ($transport->isCancelled($dead->id)) {
-            $this->retries->skip($dead->id, "it was cancelled; to run it, use \"jobqueue retry $dead->id\"");
-        } else {
-            $this->retries->retry($transport, $dead->id);
         }
     }
 }

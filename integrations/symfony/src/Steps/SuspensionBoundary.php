@@ -36,8 +36,7 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
  */
 final class SuspensionBoundary implements MiddlewareInterface
 {
-    /** @param StepMiddleware $current holds the state that tells the service Steps which message is being handled */
-    public function __construct(private readonly StepMiddleware $current) {}
+    public function __construct(private readonly CurrentMessage $current) {}
 
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {

@@ -1,0 +1,122 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use Symfony\Component\Console\Exception\InvalidArgumentException;
+use Symfony\Contracts\Service\ServiceProviderInterface;
+
+/**
+ * Knows where the messages of each transport go when they fail for good (Messenger's setting failure_transport).
+ *
+ * A failure transport works in one of two ways. One of another kind, such as Doctrine's, stores a copy of each failed
+ * message. One of jobqueue normally stores nothing: the message stays in its queue as a "dead" job, which the failure
+ * transport lists.
+ *
+ * @internal
+ */
+final class FailureRouting
+{
+    /**
+     * @param Transports $transports its find() returns only jobqueue's transports
+     * @param ServiceProviderInterface<object> $receivers
+     * @param list<string> $failureNames the names of the failure transports
+     * @param ServiceProviderInterface<object>|null $failureTransports by the name of the transport that they serve
+     * @param list<string> $withOwnFailureTransport the names of the transports that have the setting failure_transport
+     */
+    public function __construct(
+        private readonly Transports $transports,
+        private readonly ServiceProviderInterface $receivers,
+        private readonly array $failureNames,
+        private readonly ?ServiceProviderInterface $failureTransports,
+        private readonly array $withOwnFailureTransport,
+    ) {}
+
+    /**
+     * Returns whether the failed messages of the transport $name are copied to a different transport. A jobqueue
+     * failure transport takes copies only if it has the setting failure_transport itself, which shows that it is meant
+     * to be consumed.
+     */
+    public function copiesFailuresOf(string $name): bool
+    {
+        $failureName = $this->failureNameOf($name) ?? $name;
+
+        return $failureName !== $name &&
+            (!$this->transports->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
+    }
+
+    /** @return array<string, object> by name, the failure transports that are of another kind or in another store */
+    public function transportsOutside(Transport $transport): array
+    {
+        $outside = [];
+        foreach ($this->failureNames as $name) {
+            $own = $this->transports->find($name);
+            if ($own?->location !== $transport->location) {
+                $outside[$name] = $own ?? $this->receivers->get($name);
+            }
+        }
+
+        return $outside;
+    }
+
+    /**
+     * Refuses to consume a failure transport that lists dead jobs, because a worker would never receive them.
+     *
+     * @throws InvalidArgumentException
+     */
+    public function checkConsumable(string $name): void
+    {
+        if (!in_array($name, $this->failureNames, true)) {
+            return;
+        }
+        foreach (array_keys($this->servedBy($name)) as $source) {
+            if ($source !== $name && !$this->copiesFailuresOf($source)) {
+                throw new InvalidArgumentException(
+                    "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
+                        'Retry them with messenger:failed:retry. To consume later failures, ' .
+                        "add \"failure_transport: $name\" (or the transport for messages that fail again) " .
+                        "under framework.messenger.transports.$name.",
+                );
+            }
+        }
+    }
+
+    /**
+     * Returns the jobqueue transports whose dead jobs the failure transport lists. That includes the failure transport
+     * itself, unless it names another one for its own failures.
+     *
+     * @return array<string, Transport> by name; only the first of those that share a queue
+     */
+    public function servedBy(string $failureName): array
+    {
+        $sources = $seenQueues = [];
+        foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
+            $servesItself = $name === $failureName && !in_array($name, $this->withOwnFailureTransport, true);
+            $isServed = $servesItself || $this->failureNameOf($name) === $failureName;
+            $source = $isServed ? $this->transports->find($name) : null;
+            if ($source && !isset($seenQueues[$source->storeKey][$source->queue])) {
+                $seenQueues[$source->storeKey][$source->queue] = true;
+                $sources[$name] = $source;
+            }
+        }
+
+        return $sources;
+    }
+
+    /** Returns the name of the failure transport of the transport $name, or null if it has none. */
+    private function failureNameOf(string $name): ?string
+    {
+        if (!$this->failureTransports?->has($name)) {
+            return null;
+        }
+        foreach ($this->failureNames as $failureName) {
+            if ($this->receivers->get($failureName) === $this->failureTransports->get($name)) {
+                return $failureName;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,210 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Event;
+use JobQueue\Internal\JobInternals;
+use JobQueue\Internal\WorkerInternals;
+use JobQueue\Job;
+use JobQueue\Symfony\Transport;
+use JobQueue\Worker as NativeWorker;
+use Psr\Log\LoggerInterface;
+
+/**
+ * Drives Messenger's worker in one child process of jobqueue:work.
+ *
+ * The extension's NativeWorker owns the loop. It calls start() once, and then beforeNextJob() and handleMessageJob()
+ * for each job. These advance Messenger's worker by one iteration of its own loop, a "turn" (see SteppedWorker).
+ *
+ * @internal
+ */
+final class ChildProcess
+{
+    private const SIGKILL = 9;
+
+    private readonly Batch $batch;
+
+    /** Whether this child has had no message since the last call of beforeNextJob(). */
+    private bool $isIdle = false;
+
+    /**
+     * @param array<string, Transport> $transports by name; empty if a Poller consumes a transport of another kind
+     * @param array<string, string> $transportNames by queue
+     */
+    public function __construct(
+        private readonly array $transports,
+        private readonly array $transportNames,
+        private readonly NativeWorker $native,
+        private readonly SteppedWorker $messenger,
+        private readonly RestartRequests $restarts,
+        private readonly ApplicationFiles $files,
+        private readonly LoggerInterface $logger,
+        private readonly PoolSettings $settings,
+    ) {
+        $this->batch = new Batch($transports, $messenger, $settings, $logger);
+    }
+
+    public function start(): void
+    {
+        try {
+            if ($this->restarts->inCache()) {
+                $this->messenger->worker->stop();
+            }
+            $this->runTurn($this->messenger->start(...));
+        } catch (\Throwable $e) {
+            $this->backOff($e);
+
+            throw $e;
+        }
+    }
+
+    /** Runs before each job, and periodically while idle. Returns whether this child may start a job. */
+    public function beforeNextJob(Event $event): bool
+    {
+        if (!$this->files->containerExists()) {
+            // Every message would fail whose handler or listeners have not been loaded yet.
+            $this->native->restart();
+            $this->logger->warning('Restarting the worker, because the files of its container have been removed.');
+
+            return false;
+        }
+
+        // Listeners expect WorkerRunningEvent from an idle worker. With a Poller, each empty poll dispatches it.
+        $isIdleEventDue = $this->isIdle && $this->transports !== [];
+        $this->isIdle = true;
+        // After any child has called backOff(), an idle turn tests whether the listeners work again.
+        $inOutage = isset($event->data['outage']);
+        try {
+            $listenerError = $this->messenger->takeRunningListenerError();
+            if ($listenerError) {
+                $this->retryRunningListeners($listenerError);
+            } elseif ($isIdleEventDue || $inOutage) {
+                $this->runIdleTurn();
+            }
+        } catch (\Throwable $e) {
+            $this->backOff($e);
+        }
+
+        return !$this->messenger->stopped;
+    }
+
+    /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
+    public function handleMessageJob(Job $job): mixed
+    {
+        $this->beginJob($job);
+        $name = $this->transportNames[$job->queue];
+        $transport = $this->transports[$name];
+        $isDecoded = false;
+        try {
+            $envelope = $transport->receive($job);
+            // receive() has already failed a job that it cannot decode.
+            if (!$envelope) {
+                return null;
+            }
+            // When Messenger acknowledges or rejects the message, the transport sets this stamp's `settled`.
+            $stamp = Transport::stampOf($envelope);
+            $isDecoded = true;
+            $stamp->workerStoresResult = true; // NativeWorker stores what this method returns.
+            $this->runTurn(fn() => $this->messenger->handle($name, $envelope));
+            // A BatchHandlerInterface keeps its message unacknowledged until it processes the whole batch.
+            if (!$stamp->settled) {
+                $this->runTurn(fn() => $this->batch->complete($job, $stamp));
+            }
+
+            return $stamp->result;
+        } catch (\Throwable $e) {
+            if ($isDecoded && !$this->messenger->hasBegunMessage()) {
+                // The message was decoded, but Messenger did not begin to handle it. Only the rate limiter runs in
+                // between, so the message returns to its queue without a failure.
+                $this->backOff($e);
+                $job->release(0);
+
+                return null;
+            }
+            $this->logger->error('Message {id} will be delivered again: {error}', [
+                'id' => $job->id,
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
+
+            throw $e;
+        }
+    }
+
+    public function beginJob(Job $job): void
+    {
+        JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
+        $this->isIdle = false;
+        $this->messenger->beginJob();
+    }
+
+    /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */
+    public function runTurn(\Closure $turn): void
+    {
+        $turn();
+        if ($this->messenger->stopped) {
+            if ($this->restarts->inCache()) {
+                $this->native->restart();
+            } else {
+                $this->native->stop();
+            }
+        }
+    }
+
+    /** Runs a turn without a message, which dispatches WorkerRunningEvent. Throws if a listener of that event does. */
+    private function runIdleTurn(): void
+    {
+        if ($this->messenger->stopped) {
+            return;
+        }
+        $this->runTurn($this->messenger->idle(...));
+        $listenerError = $this->messenger->takeRunningListenerError();
+        if ($listenerError) {
+            throw $listenerError;
+        }
+    }
+
+    /**
+     * Dispatches WorkerRunningEvent again after a listener has failed. A second failure, for example because a cache is
+     * down, is thrown. Otherwise the first was temporary, and is only logged.
+     */
+    private function retryRunningListeners(\Throwable $firstError): void
+    {
+        $this->runIdleTurn();
+        $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
+            'error' => $firstError->getMessage(),
+            'exception' => $firstError,
+        ]);
+    }
+
+    /**
+     * Makes this child wait before it takes another job, after an error that concerns no message, such as an outage of
+     * a cache. The error is logged once per outage for the whole pool.
+     */
+    public function backOff(\Throwable $e): void
+    {
+        if (WorkerInternals::backOff($this->native, $e)) {
+            $this->logger->error('Cannot consume from "{name}": {error}', [
+                'name' => implode('", "', $this->settings->transports),
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
+        }
+    }
+
+    /**
+     * Runs when NativeWorker interrupts a handler, for example at its timeout. It kills this process, so that no catch
+     * block, finally block or destructor commits partial work.
+     */
+    private function releaseBatchAndKill(bool $timedOut): void
+    {
+        try {
+            $this->batch->interrupt($timedOut);
+        } finally {
+            posix_kill(posix_getpid(), self::SIGKILL);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Job;
+use JobQueue\Worker as NativeWorker;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
+
+/**
+ * Consumes a transport that is not jobqueue's, such as the Scheduler's, in a child process of jobqueue:work.
+ *
+ * The process pool can only run jobs, so it gets a private queue with a single job (see PollStore). This class is that
+ * job's handler. It lets Messenger's worker poll the transport once, and then returns the job to the queue.
+ *
+ * @internal
+ */
+final class Poller
+{
+    public function __construct(
+        private readonly ChildProcess $child,
+        private readonly NativeWorker $native,
+        private readonly SteppedWorker $messenger,
+        private readonly RestartRequests $restarts,
+        private readonly LoggerInterface $logger,
+        private readonly PoolSettings $settings,
+    ) {}
+
+    public function handlePollJob(Job $job): mixed
+    {
+        $this->child->beginJob($job);
+        // NativeWorker looks for restart requests only in the private queue's store, where no command writes them.
+        if ($this->restarts->inStores()) {
+            $this->native->restart();
+        } else {
+            $this->poll($job);
+        }
+
+        return null; // A poll has no result.
+    }
+
+    /**
+     * Polls the transport once, and releases the job to schedule the next poll.
+     * Without that release the job is done, which ends a pool with --stop-when-empty.
+     */
+    private function poll(Job $job): void
+    {
+        try {
+            $this->child->runTurn(function () use ($job): void {
+                $received = $this->messenger->poll();
+                if ($received || !$this->settings->stopWhenEmpty) {
+                    $job->release($received ? 0 : $this->settings->sleep);
+                }
+            });
+        } catch (\Throwable $e) {
+            $concernsMessage = $this->messenger->hasBegunMessage() || $e instanceof MessageDecodingFailedException;
+            if (!$concernsMessage) {
+                $this->child->backOff($e);
+                if ($this->settings->stopWhenEmpty) {
+                    $this->native->stop(1); // the exit status
+                } else {
+                    $job->release(0);
+                }
+
+                return;
+            }
+            $this->logger->error('The transport "{name}" failed: {error}', [
+                'name' => $this->settings->transports[0],
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
+
+            throw $e;
+        }
+    }
+}

@@ -1,0 +1,152 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Symfony\Transport;
+use JobQueue\Symfony\Transports;
+use Symfony\Component\Console\Exception\InvalidArgumentException;
+
+/**
+ * Decides which pools jobqueue:work starts, and with which settings.
+ *
+ * A pool is a master process and its children, which consume the queues of one store (database or Redis server). A
+ * transport that is not jobqueue's, such as the Scheduler's, gets a separate "polling" pool.
+ *
+ * @internal
+ */
+final class PoolPlanner
+{
+    /** @param array<string, array{transports: non-empty-list<string>}> $configuredPools */
+    public function __construct(
+        private readonly Transports $receivers,
+        private readonly array $configuredPools,
+        private readonly bool $hasBatchHandlers,
+    ) {}
+
+    /**
+     * Returns the pools for --all, or one for the named transports, or else those of the configuration.
+     *
+     * @param list<string> $receivers
+     * @param list<string> $excludeReceivers
+     * @return array<string, array{transports: non-empty-list<string>}> by name
+     */
+    public function select(array $receivers, bool $all, array $excludeReceivers): array
+    {
+        return match (true) {
+            $all => $this->poolsForAllTransports($excludeReceivers),
+            $receivers !== [] => ['default' => ['transports' => $receivers]],
+            default => $this->configuredPools,
+        };
+    }
+
+    /**
+     * @param list<string> $excluded
+     * @return array<string, array{transports: non-empty-list<string>}> one pool for each store, named after its first
+     *     transport
+     */
+    private function poolsForAllTransports(array $excluded): array
+    {
+        $pools = $poolNames = [];
+        foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
+            $storeKey = $this->receivers->find($name)->storeKey ?? '';
+            $poolNames[$storeKey] ??= $name;
+            $pools[$poolNames[$storeKey]]['transports'][] = $name;
+        }
+
+        return $pools;
+    }
+
+    /**
+     * Merges the defaults, each pool's configuration and the command line, and splits off the polling pools.
+     *
+     * @param array<string, array{transports: non-empty-list<string>}> $selected
+     * @param array<string, mixed> $givenOptions
+     * @return array{array<string, PoolSettings>, array<string, array<string, mixed>>} the settings, and the options for
+     *     Pools::run(), both by pool name
+     */
+    public function configure(array $selected, array $givenOptions, bool $usesConfiguration): array
+    {
+        $pools = $workerOptions = [];
+        foreach ($selected as $name => $pool) {
+            $defaults = new PoolSettings(
+                $pool['transports'],
+                // A batch handler's process fetches further messages itself, which would overtake prefetched ones.
+                prefetch: !$this->hasBatchHandlers,
+                // --limit and --time-limit restart a configured pool, but otherwise end the command.
+                recycleScope: $usesConfiguration ? 'pool' : 'command',
+            );
+            try {
+                $parts = $this->splitOffPollingPools((string) $name, $defaults->with($pool)->with($givenOptions));
+                foreach ($parts as $partName => $settings) {
+                    $pools[$partName] = $settings;
+                    $queueNames = array_map($this->queueOf(...), $settings->transports);
+                    $workerOptions[$partName] = ['queues' => $queueNames] + $settings->workerOptions();
+                }
+            } catch (InvalidArgumentException $e) {
+                throw $usesConfiguration
+                    ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}")
+                    : $e;
+            }
+        }
+
+        return [$pools, $workerOptions];
+    }
+
+    /**
+     * Splits a pool into a main pool for its jobqueue transports, and a polling pool for each other transport. A
+     * polling pool has one process, because several would each run the Scheduler's tasks.
+     *
+     * @return array<string, PoolSettings> by name
+     */
+    private function splitOffPollingPools(string $pool, PoolSettings $settings): array
+    {
+        $pools = $jobqueueTransports = [];
+        foreach (array_unique($settings->transports) as $name) {
+            $this->receivers->failures->checkConsumable($name);
+            $transport = $this->receivers->receiver($name);
+            if (!($transport instanceof Transport)) {
+                $pools["$pool.$name"] = $settings->with([
+                    'transports' => [$name],
+                    'processes' => 1,
+                    'maxProcesses' => 0,
+                    'weights' => null,
+                    'polls' => true,
+                    'longWait' => 0,
+                    'readyFile' => null,
+                ]);
+                continue;
+            }
+            foreach ($jobqueueTransports as $otherName => $other) {
+                if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
+                    throw new InvalidArgumentException(
+                        "The transports \"$otherName\" and \"$name\" must be different " .
+                            'queues with the same DSN and connection options.',
+                    );
+                }
+            }
+            $jobqueueTransports[$name] = $transport;
+        }
+        if (!$jobqueueTransports) {
+            return $pools;
+        }
+
+        // A polling pool that reaches --limit or --time-limit only restarts itself. If it ended the command, the main
+        // pool would take no messages while it waits for a slow handler to finish.
+        return [$pool => $settings->with(['transports' => array_keys($jobqueueTransports)])] +
+            array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pools);
+    }
+
+    /** Returns the queue of a jobqueue transport, or the one that a polling pool uses for any other transport. */
+    private function queueOf(string $transport): string
+    {
+        return $this->receivers->find($transport)->queue ?? PollStore::NAME;
+    }
+
+    public function isPollingPool(PoolSettings $pool): bool
+    {
+        return $this->receivers->find($pool->transports[0]) === null; // find() returns only jobqueue's transports
+    }
+}

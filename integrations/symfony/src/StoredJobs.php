@@ -1,0 +1,110 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\DuplicateJob;
+use JobQueue\JobInfo;
+use JobQueue\NotFound;
+use JobQueue\Queue;
+use JobQueue\QueueException;
+use JobQueue\State;
+use JobQueue\Stats;
+use Symfony\Component\Messenger\Exception\TransportException;
+
+/**
+ * Looks up, lists, requeues and removes the jobs of a transport's queue without reserving them, for commands such as
+ * messenger:stats and messenger:failed:retry. A dead job is one that has failed for good or was cancelled.
+ *
+ * @internal
+ */
+final class StoredJobs
+{
+    private const PAGE_SIZE = 100;
+
+    public function __construct(private readonly Queue $store, private readonly string $queue) {}
+
+    public function stats(): Stats
+    {
+        // Only the current counts are needed, and no minutes of history.
+        return Transport::translateErrors(fn() => $this->store->stats($this->queue, minutes: 0));
+    }
+
+    /** Returns the job with this id if it is in this transport's queue. */
+    public function find(mixed $id): ?JobInfo
+    {
+        try {
+            $info = is_string($id) ? Transport::translateErrors(fn() => $this->store->find($id)) : null;
+        } catch (\ValueError) {
+            return null; // No job can have such an id.
+        }
+
+        return $info?->queue === $this->queue ? $info : null;
+    }
+
+    /** @return \Generator<int, JobInfo> */
+    public function inState(State $state): \Generator
+    {
+        $after = null;
+        // Messenger's interactive commands start a new listing for each message, so the first page is small.
+        while (
+            $page = Transport::translateErrors(
+                fn() => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after),
+            )
+        ) {
+            foreach ($page as $info) {
+                yield $info;
+                $after = $info->cursor;
+            }
+        }
+    }
+
+    /**
+     * Returns whether the job has been cancelled, or false if the store fails. It asks the store, because
+     * Job::isCancelled() may be a second out of date.
+     */
+    public function isCancelled(string $id): bool
+    {
+        try {
+            $info = $this->store->find($id);
+
+            return $info && ($info->cancel || $info->reason === 'cancelled');
+        } catch (QueueException) {
+            return false;
+        }
+    }
+
+    /**
+     * Requeues a dead job. Returns false if another client has requeued or deleted it.
+     * @throws DuplicateJob|\ValueError the store refuses the retry
+     */
+    public function requeue(string $id): bool
+    {
+        try {
+            return Transport::translateErrors(fn() => $this->store->retry($id, state: State::Dead) > 0);
+        } catch (TransportException $e) {
+            $cause = $e->getPrevious();
+            if ($cause instanceof NotFound) {
+                return false;
+            }
+
+            throw $cause instanceof DuplicateJob ? $cause : $e;
+        }
+    }
+
+    /** Deletes a job that this process has not reserved. It cancels the job first, in case a worker has taken it. */
+    public function removeWaiting(string $id): void
+    {
+        try {
+            // This dry run throws if the job has pending undos. Cancelling would run them instead of removing the job.
+            $this->store->forget($id, state: 'waiting', dryRun: true);
+        } catch (NotFound) {
+            // The job is no longer waiting, but it may be running.
+        }
+        if ($this->store->cancel($id)) {
+            $this->store->forget($id);
+        }
+    }
+}
