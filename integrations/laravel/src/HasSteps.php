@@ -85,12 +85,12 @@ trait HasSteps
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
         $undo = UndoStep::wrap($undo, static fn($result) => StepValue::unpack($name, $result));
-        $job = Job::of($this);
+        $runner = StepRunner::of($this);
 
         return StepValue::unpack(
             $name,
-            $job
-                ? $job->step($name, $run, $tries, $backoff, $timeout, $undo)
+            $runner
+                ? $runner->step($name, $run, $tries, $backoff, $timeout, $undo)
                 : InPlaceSteps::of($this->job)->step($name, $run, $undo),
         );
     }
@@ -98,7 +98,7 @@ trait HasSteps
     /** Marks a point of no return: the steps so far are never undone. */
     public function commit(): void
     {
-        (Job::of($this)?->forSteps() ?? InPlaceSteps::of($this->job))->commit();
+        (StepRunner::of($this)?->native() ?? InPlaceSteps::of($this->job))->commit();
     }
 
     /** Whether this run only replays the stored steps to reach the next undo. Without a worker, no run does. */
@@ -113,7 +113,7 @@ trait HasSteps
      */
     public function sleep(string $name, \DateTimeInterface|\DateInterval|int|float $duration): void
     {
-        Job::of($this)?->forSteps()->sleep($name, Job::toSeconds($duration));
+        StepRunner::of($this)?->native()->sleep($name, Job::toSeconds($duration));
     }
 
     /**
@@ -136,12 +136,12 @@ trait HasSteps
     public function waitForAny(array $names, \DateTimeInterface|\DateInterval|int|float|null $timeout = null): array
     {
         $list = implode(', ', $names);
-        $job =
-            Job::of($this) ??
+        $runner =
+            StepRunner::of($this) ??
             throw new SignalTimedOut(
                 "The wait for [$list] timed out at once, because no jobqueue worker runs the job.",
             );
-        [$name, $value] = $job->forSteps()->waitForAny($names, Job::toSeconds($timeout));
+        [$name, $value] = $runner->native()->waitForAny($names, Job::toSeconds($timeout));
 
         return [$name, EncryptedStep::decrypt($value)];
     }
@@ -195,7 +195,7 @@ trait HasSteps
         \DateTimeInterface|\DateInterval|int|float|null $within = null,
         ?callable $undo = null,
     ): array {
-        $parent = Job::of($this);
+        $parent = StepRunner::of($this);
         $children = $isLaravel = [];
         foreach ($jobs as $key => $job) {
             if (isset($children[$key])) {

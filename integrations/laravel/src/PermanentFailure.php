@@ -1,0 +1,115 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Container\Container;
+use Illuminate\Queue\Failed\NullFailedJobProvider;
+use JobQueue\Job as Native;
+use JobQueue\JobInfo;
+use JobQueue\JobUndone;
+use JobQueue\RecordedException;
+
+/**
+ * The failure of a job that will not be retried. Job creates it, and it controls what Laravel's failed-job driver (the
+ * service `queue.failer`, normally the table failed_jobs) records.
+ *
+ * A job that an operator has cancelled also ends as a failure. It gets no row in failed_jobs, because `queue:retry all`
+ * would run it again.
+ *
+ * @internal
+ */
+final class PermanentFailure
+{
+    public readonly bool $isCancellation;
+
+    /** The job as the store, the database that holds the jobs, has it. Null if it could not be read. */
+    private readonly ?JobInfo $info;
+
+    private bool $usesFailedJobTable = false;
+
+    public function __construct(
+        private readonly Container $container,
+        private readonly Queue $driver,
+        private readonly Native $native,
+        public readonly \Throwable $error,
+    ) {
+        // The store is asked because $native->isCancelled() may be a second behind.
+        $this->info = rescue(fn() => $driver->native()->find($native->id));
+        // JobUndone ends a job that has reversed its steps (see HasSteps), and tells why it did.
+        $this->isCancellation =
+            $error instanceof JobUndone ? $error->reason === 'cancelled' : (bool) $this->info?->cancel;
+    }
+
+    /**
+     * Calls Laravel's fail(), which calls delete() and the job's failed(), and dispatches JobFailed. For that call, the
+     * failed-job driver is replaced if it must record nothing (a cancelled job) or must mask secrets in the exception.
+     */
+    public function record(\Closure $laravelFail): void
+    {
+        $failer = $this->container->make('queue.failer');
+        $this->usesFailedJobTable = $failer instanceof FailedJobTable;
+        $masked = MaskedException::of($this->error, $this->native);
+        try {
+            if ($this->isCancellation) {
+                $this->container->instance('queue.failer', new NullFailedJobProvider());
+            } elseif ($masked) {
+                $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
+            }
+            // failed() or a listener may retry this job. The driver must then know that it may not be dead yet.
+            $this->driver->failingId = $this->native->id;
+            $laravelFail();
+        } finally {
+            $this->driver->failingId = null;
+            if ($this->isCancellation || $masked) {
+                $this->container->instance('queue.failer', $failer);
+            }
+        }
+    }
+
+    /**
+     * Whether the job must also stay in the store: a cancelled job has no other record, and the driver FailedJobTable
+     * keeps every job there for its history. The driver is known once record() has begun.
+     */
+    public function keepsJobInStore(): bool
+    {
+        return $this->usesFailedJobTable || $this->isCancellation;
+    }
+
+    /**
+     * If the failed-job driver keeps a copy of the job outside the store, notes that in the store. A command that
+     * erases someone's jobs then knows that such copies exist.
+     */
+    public function noteExternalRecord(): void
+    {
+        if (!$this->isCancellation) {
+            (new FailedJobEraser($this->container, $this->driver))->noteFailure();
+        }
+    }
+
+    /**
+     * If the last attempt ended its process, adds the cause and stack trace to Laravel's "attempted too many times".
+     * The exception is changed in place, because Laravel goes on to throw and report it.
+     */
+    public function addLastError(): void
+    {
+        $info = $this->info;
+        if (!$info) {
+            return;
+        }
+        $last = last($info->history);
+        if (
+            $info->failures + $info->crashes === 0 ||
+            !in_array($last['outcome'] ?? null, ['timed_out', 'crashed', 'exited', 'lease_lost'], true)
+        ) {
+            return;
+        }
+        $e = $this->error;
+        $cause = $last['message'] ?? $last['outcome'];
+        (new \ReflectionProperty($e, 'message'))->setValue($e, "{$e->getMessage()} Last error: $cause");
+        // A worker whose reservation (lease) expired has stored no error, so lastError is that of an older attempt.
+        RecordedException::applyTrace($e, $last['outcome'] === 'lease_lost' ? null : $info->lastError);
+    }
+}
