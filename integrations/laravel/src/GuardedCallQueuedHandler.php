@@ -181,12 +181,12 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         // In the chain [A, a batch, B], Laravel's ChainedBatch job starts the batch, and whichever job of the batch
         // ends last dispatches B. Each job of the batch therefore also carries B's values, as `afterBatch`.
         if ($command instanceof ChainedBatch) {
-            $inheritance = $this->job->inheritance();
+            $inheritance = Inheritance::from($this->job);
 
             return ['afterBatch' => $inheritance] + $inheritance;
         }
 
-        return isset($command->batchId) ? ['batchId' => $command->batchId] + $this->job->inheritance() : [];
+        return isset($command->batchId) ? ['batchId' => $command->batchId] + Inheritance::from($this->job) : [];
     }
 
     /**
@@ -213,7 +213,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
         try {
             JobOptions::inheriting(
-                empty($command->chained) ? [] : $this->job->inheritance(),
+                empty($command->chained) ? [] : Inheritance::from($this->job),
                 fn() => parent::ensureNextJobInChainIsDispatched($command, ...$arguments),
             );
         } finally {

@@ -15,7 +15,6 @@ use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Carbon;
 use JobQueue\Internal\JobInternals;
-use JobQueue\Internal\QueueInternals;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\JobTimeout;
@@ -140,30 +139,10 @@ final class Job extends Base implements JobContract
         return $this->native;
     }
 
-    /**
-     * Returns what the next job of the chain inherits: this job's tags, and its "origin", which identifies this job and
-     * its arguments. With these, deleting one person's jobs also finds the jobs that followed from them.
-     *
-     * @internal
-     * @return array<string, mixed> the argument of JobOptions::inheriting() for the next job of the chain
-     */
-    public function inheritance(): array
+    /** @internal */
+    public function driver(): Queue
     {
-        $job = $this->native;
-        // The payload's key '$arguments' has the job's arguments by name, such as {"userId": 42}. See Payload.
-        $arguments = json_encode((object) $job->payload['$arguments'], JSON_PARTIAL_OUTPUT_ON_ERROR);
-
-        return [
-            'tags' => $job->tags,
-            'origin' => QueueInternals::formatOrigin(
-                $this->driver->native(),
-                $job->id,
-                $arguments,
-                $job->context['$origin'] ?? null,
-            ),
-            // In the chain [A, a batch, B], each job of the batch carries what B inherits from A.
-            'afterBatch' => $this->payload()[JobOptions::CHAIN_FIELD] ?? null,
-        ];
+        return $this->driver;
     }
 
     // ---- Running ----------------------------------------------------------------------------------------------------

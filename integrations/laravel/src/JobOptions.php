@@ -12,7 +12,6 @@ use Illuminate\Database\Eloquent\Collection as Models;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Mail\SendQueuedMailable;
-use Illuminate\Notifications\AnonymousNotifiable;
 use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Queue\CallQueuedClosure;
 use Illuminate\Support\Arr;
@@ -27,9 +26,7 @@ use JobQueue\Laravel\Attributes\Unique;
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
  * priority, group, tags, and the attributes Unique and Debounce. Queue adds them to the payload at each dispatch.
  *
- * Jobs also inherit options. In the chain [ExportUser, SendArchive], suppose that the first has the tag User:42. When
- * it dispatches the second, that job inherits the tag and an "origin", a reference to the first. The command
- * `jobqueue forget`, which erases one person's data, thus finds both (see Eraser).
+ * A job also inherits the tags of the previous job in its chain, and a reference to it, the origin (see Inheritance).
  *
  * @internal
  */
@@ -75,14 +72,6 @@ final class JobOptions
         $this->inherited = self::inheritanceFor($job);
     }
 
-    private static function inheritanceFor(object $job): array
-    {
-        $onlyForBatch = self::$inheritance['batchId'] ?? null;
-        $applies = $onlyForBatch === null || $onlyForBatch === ($job->batchId ?? null);
-
-        return $applies ? self::$inheritance : [];
-    }
-
     /**
      * Returns the options as fields to add to Laravel's payload. Being there, they also apply when the job is retried
      * from failed_jobs. The field `tags` is the same as Horizon's.
@@ -105,23 +94,6 @@ final class JobOptions
             'jobqueue' => Arr::whereNotNull($options),
             self::CHAIN_FIELD => $this->inherited['afterBatch'] ?? null,
         ]);
-    }
-
-    /**
-     * Calls $dispatch. Each job that is dispatched during the call inherits the given tags and origin.
-     *
-     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array, batchId?: string} $inheritance
-     *     `afterBatch` becomes CHAIN_FIELD. With `batchId`, only the jobs of that batch inherit.
-     */
-    public static function inheriting(array $inheritance, \Closure $dispatch): mixed
-    {
-        $outer = self::$inheritance;
-        self::$inheritance = $inheritance;
-        try {
-            return $dispatch();
-        } finally {
-            self::$inheritance = $outer;
-        }
     }
 
     /**
@@ -182,59 +154,11 @@ final class JobOptions
             : [];
     }
 
-    /**
-     * Returns the key that duplicates of this job share. It includes the recipient and channel, because Laravel queues
-     * a separate job for each, and the tenant, because tenants can have the same uniqueId().
-     */
     private function uniqueKey(string $group): string
     {
-        $job = $this->job;
-        $recipient = match (true) {
-            $job instanceof CallQueuedListener => $job->method,
-            $job instanceof SendQueuedMailable => [
-                $job->mailable->to ?? null,
-                $job->mailable->cc ?? null,
-                $job->mailable->bcc ?? null,
-            ],
-            $job instanceof SendQueuedNotifications => [
-                $job->channels,
-                $job->notifiables->map(self::identify(...))->all(),
-            ],
-            default => null,
-        };
+        $uniqueId = fn() => self::text($this->declared('uniqueId'));
 
-        return hash(
-            'sha256',
-            serialize([
-                $this->subject::class,
-                self::text($this->declared('uniqueId')),
-                $recipient,
-                $group,
-                $this->store->tenant(),
-            ]),
-        );
-    }
-
-    private static function identify(mixed $notifiable): mixed
-    {
-        return match (true) {
-            $notifiable instanceof AnonymousNotifiable => $notifiable->routes,
-            method_exists($notifiable, 'getKey') => [$notifiable::class, self::text($notifiable->getKey())],
-            default => $notifiable,
-        };
-    }
-
-    /**
-     * Returns the id of the job's batch, if any. It is in the first tag, which is readable even in an encrypted job.
-     */
-    public static function batchIdOf(string $payload): ?string
-    {
-        return self::batchIdIn(json_decode($payload, true)['tags'][0] ?? '');
-    }
-
-    private static function batchIdIn(string $tag): ?string
-    {
-        return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
+        return UniqueKey::of($this->job, $this->subject::class, $uniqueId, $group, $this->store);
     }
 
     /**
@@ -249,7 +173,7 @@ final class JobOptions
         $tags = $this->applicationTags($events);
         $own = self::storableTags([$this->batchTag(), ...$tags ?: $this->models($events)]);
 
-        return $this->inherited ? $this->withInheritedTags($own) : $own;
+        return $this->inherited ? Inheritance::mergeTags($own, $this->inherited['tags']) : $own;
     }
 
     /** Returns the tag by which the store and the dashboard link a job to its batch, or "" outside a batch. */
@@ -272,25 +196,6 @@ final class JobOptions
         }
 
         return $tags;
-    }
-
-    /**
-     * Adds the inherited tags, except for that of a batch and those of a kind that the job has itself. For example, a
-     * job with User:43 does not inherit User:42.
-     */
-    private function withInheritedTags(array $own): array
-    {
-        $kindOf = self::kindOf(...);
-        $ownKinds = array_map($kindOf, $own);
-        $isInherited = static fn(string $tag) => !self::batchIdIn($tag) && !in_array($kindOf($tag), $ownKinds, true);
-
-        return self::storableTags([...$own, ...array_filter($this->inherited['tags'], $isInherited)]);
-    }
-
-    /** Returns "User" for the tag "User:42", and "" for a tag without a colon. */
-    private static function kindOf(string $tag): string
-    {
-        return substr($tag, 0, (int) strrpos($tag, ':'));
     }
 
     private function declaredTags(object $object, array $arguments): array
@@ -409,7 +314,8 @@ final class JobOptions
         return false;
     }
 
-    private static function text(mixed $value): string
+    /** Converts a tag, group or key to a string. A model becomes "Class:key". */
+    public static function text(mixed $value): string
     {
         return match (true) {
             $value instanceof Model => $value::class . ':' . self::text($value->getKey()),
@@ -417,5 +323,44 @@ final class JobOptions
             is_array($value) => json_encode($value, JSON_THROW_ON_ERROR),
             default => (string) $value,
         };
+    }
+
+    /**
+     * Calls $dispatch. Each job that is dispatched during the call inherits the given tags and origin.
+     *
+     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array, batchId?: string} $inheritance
+     *     `afterBatch` becomes CHAIN_FIELD. With `batchId`, only the jobs of that batch inherit.
+     */
+    public static function inheriting(array $inheritance, \Closure $dispatch): mixed
+    {
+        $outer = self::$inheritance;
+        self::$inheritance = $inheritance;
+        try {
+            return $dispatch();
+        } finally {
+            self::$inheritance = $outer;
+        }
+    }
+
+    private static function inheritanceFor(object $job): array
+    {
+        $onlyForBatch = self::$inheritance['batchId'] ?? null;
+        $applies = $onlyForBatch === null || $onlyForBatch === ($job->batchId ?? null);
+
+        return $applies ? self::$inheritance : [];
+    }
+
+    /**
+     * Returns the id of the job's batch, if any. It is in the first tag, which is readable even in an encrypted job.
+     */
+    public static function batchIdOf(string $payload): ?string
+    {
+        return self::batchIdIn(json_decode($payload, true)['tags'][0] ?? '');
+    }
+
+    /** Returns the id in a tag "batch:ID", or null for other tags. */
+    public static function batchIdIn(string $tag): ?string
+    {
+        return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
     }
 }
