@@ -135,7 +135,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         $forgetEach = function () use ($connection, $ids, $dryRun, &$refusals): void {
             foreach ($ids as $key => $id) {
                 try {
-                    Queue::of($this->app, $connection)?->forgetDead($id, $dryRun);
+                    Queue::of($this->app, $connection)?->deadJobActions()->forget($id, $dryRun);
                 } catch (ActionIncomplete $e) {
                     $refusals[$key] = $e;
                 }

@@ -128,7 +128,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     public function forget($id, ...$arguments)
     {
         $dead = $this->findDead($id);
-        $wasDead = $dead && Queue::of($this->app, $dead->connection)->forgetDead($dead->id);
+        $wasDead = $dead && Queue::of($this->app, $dead->connection)->deadJobActions()->forget($dead->id);
 
         return ($this->hasTable() && parent::forget($id, ...$arguments)) || $wasDead;
     }

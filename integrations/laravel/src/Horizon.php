@@ -158,7 +158,7 @@ final class Horizon
     private function restartAfterTerminate(CommandFinished $event): void
     {
         if ($event->command === 'horizon:terminate') {
-            collect(Queue::all($this->app))->each->restartPools();
+            collect(Queue::all($this->app))->each(ControlForwarder::restartPools(...));
             $event->output->writeln("Asked jobqueue's workers to restart.");
         }
     }

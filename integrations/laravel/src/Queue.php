@@ -17,16 +17,12 @@ use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
-use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
 use JobQueue\Internal\QueueInternals;
-use JobQueue\JobInfo;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
-use JobQueue\Shared\ConfiguredLimits;
-use JobQueue\State;
 
 /**
  * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native(), which is connected to the
@@ -46,8 +42,7 @@ use JobQueue\State;
  *   transaction, so deferIfNeeded() holds the push back until the commit.
  * - Elsewhere, such as in Redis: the job is pushed at once, unless Laravel's after_commit applies.
  *
- * A job that has failed permanently and is still in the store is called dead. A job with steps (see HasSteps) stores
- * its progress, and can wait for child jobs and for signals, which are messages sent to it.
+ * A job with steps (see HasSteps) stores its progress, and can wait for child jobs and for messages (signals).
  *
  * Overridden methods end in ...$arguments, because Laravel may add optional parameters in a minor release.
  */
@@ -59,14 +54,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
     public const PREFIX = 'laravel:';
 
-    /** Marks the concurrency and rate limits that come from the configuration, and not from an operator. */
-    private const LIMIT_NOTE = "from Laravel's configuration";
-
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
-
-    /** The longest delay that the store accepts: ten years. */
-    private const MAX_DELAY_SECONDS = 315_619_200;
 
     /** The highest result of finalAttempt() that the extension accepts. */
     private const MAX_FINAL_ATTEMPT = 1_000_000;
@@ -87,13 +76,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public ?string $failingId = null;
 
     /**
-     * Has an entry for each job with steps whose dispatch has not committed yet. signal() cannot read those jobs.
-     *
-     * @var array<string, bool> whether the job is encrypted, by id
-     */
-    private array $uncommittedIsEncrypted = [];
-
-    /**
      * A job's "named arguments" are plain copies of its properties, for the dashboard and for filters. These are those
      * of the job that was last passed to createPayload(), so read them right after that call. Laravel lets the method
      * return only JSON, and passing the arguments through that would make a push 2% slower.
@@ -103,16 +85,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
     private array $queuesWithCheckedLimits = [];
 
-    private ?TracedQueue $tracedQueue = null;
     private bool $limitsStored = false;
 
-    /** Laravel's time at the last call of followTestTime(). */
-    private ?float $lastLaravelTime = null;
-
-    /** Whether a test had set that time. */
-    private bool $hadTestTime = false;
-
-    // ---- Creating and finding drivers ------------------------------------------------------------------------------
+    private ?TracedQueue $tracedQueue = null;
+    private ?TestClock $testClock = null;
+    private ?SignalPreparer $signalPreparer = null;
 
     /**
      * @internal
@@ -132,32 +109,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
         $this->registerEraser($native);
-    }
-
-    /**
-     * Extends the erasure of jobs, such as all of one user's, to what only Laravel knows: the rows of failed_jobs, the
-     * chained jobs inside a payload, and the cleanup after a deleted job.
-     */
-    private function registerEraser(Native $native): void
-    {
-        // A strong reference would keep the store's connection open until the next garbage collection.
-        $driver = \WeakReference::create($this);
-        QueueInternals::setEraser(
-            $native,
-            Eraser::FRAMEWORK,
-            static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
-            static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
-            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
-        );
-    }
-
-    /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */
-    public function __debugInfo(): array
-    {
-        // These are PHP's internal names of a private property and two protected ones.
-        $hidden = ["\0" . self::class . "\0settings", "\0*\0config", "\0*\0container"];
-
-        return array_fill_keys($hidden, '***') + get_mangled_object_vars($this);
     }
 
     /**
@@ -188,20 +139,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             ->all();
     }
 
-    // ---- Attempts, the store and queue names -----------------------------------------------------------------------
-
-    /**
-     * Returns the number of the last attempt that Laravel allows with these tries, or 0 if they are unlimited.
-     * jobqueue:work records that attempt in the store before it starts. Otherwise, killing the whole worker would leave
-     * the attempt uncounted, and the job would run once too often.
-     *
-     * @internal
-     */
-    public static function finalAttempt(mixed $tries): int
-    {
-        return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_FINAL_ATTEMPT) : 1;
-    }
-
     /**
      * Returns the extension's connection to the store. In a test that rolls back or empties the store's database, this
      * first switches to a store in memory. It also keeps the clock of such a store in step with travel().
@@ -218,22 +155,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->limitsStored = false;
         }
         if ($this->emulatesDatabase || str_starts_with($this->settings['dsn'] ?? '', 'memory:')) {
-            $this->followTestTime();
+            $this->testClock ??= new TestClock();
+            $this->testClock->sync($this->native);
         }
 
         return $this->native;
-    }
-
-    /**
-     * Returns a hash that identifies the store. It is equal for connections with the same DSN, prefix and schema.
-     *
-     * @internal
-     */
-    public function location(): string
-    {
-        $namespace = Arr::only($this->settings['options'] ?? [], ['prefix', 'schema']);
-
-        return hash('sha256', serialize([$this->container->make(Store::class)->dsn($this->settings), $namespace]));
     }
 
     /** @param \UnitEnum|string|null $queue null for the connection's default queue */
@@ -245,7 +171,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
     }
 
-    // ---- Pushing a job, and retrying a failed one ------------------------------------------------------------------
+    // ---- Pushing ----------------------------------------------------------------------------------------------------
 
     public function push($job, $data = '', $queue = null, ...$arguments)
     {
@@ -260,91 +186,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             fn($payload, $queue) => $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named)),
         );
     }
-
-    /** Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped. */
-    public function pushRaw($payload, $queue = null, array $options = [], ...$arguments)
-    {
-        try {
-            return $this->retryPayload($payload, $queue, onDuplicate: null);
-        } catch (DuplicateJob $e) {
-            return $e->id;
-        }
-    }
-
-    /**
-     * Retries a failed job, given its payload from failed_jobs, and returns its id. If the store still has the job,
-     * that one is requeued. Otherwise the payload is pushed as a new job, which never replaces a newer debounced one.
-     *
-     * @internal
-     * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
-     * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
-     * @return string|null null if both the dead job and its row are gone, so someone else may have retried it
-     * @throws DuplicateJob a queued job has the same unique key
-     * @throws \ValueError the stored job is running or has been cancelled, or the store refuses to retry it
-     */
-    public function retryPayload(
-        string $payload,
-        mixed $queue,
-        ?string $onDuplicate = 'error',
-        ?\Closure $hasRecord = null,
-    ): ?string {
-        $fields = json_decode($payload, true);
-        // A payload from failed_jobs names the dead job that it was copied from.
-        $id = $fields[Job::DEAD_ID_FIELD] ?? null;
-        // A job that is retried by its own failed() or a JobFailed listener may not be dead yet, so a copy is pushed.
-        // A job with steps is never copied, because the copy would lack its progress.
-        $reusesStoredJob = $id && ($id !== $this->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
-        if ($reusesStoredJob) {
-            $info = $this->native()->find($id);
-            if ($info && $this->retryOrDeleteStored($info, $fields, $this->getQueue($queue))) {
-                return $id;
-            }
-            if ($hasRecord && !$hasRecord()) {
-                return null;
-            }
-        }
-        // A retry runs at once, so the options that debounce the job are left out.
-        $message = Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
-
-        return $this->pushMessage(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
-    }
-
-    /**
-     * Requeues a job that the store still has, and returns true. If the caller has changed its queue or data, this
-     * deletes the dead job instead and returns false, so that the caller pushes the changed payload.
-     */
-    private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
-    {
-        $id = $info->id;
-        if ($info->reason === 'cancelled') {
-            throw new \ValueError("job \"$id\" was cancelled; to run it, use \"php artisan jobqueue retry $id\"");
-        }
-        if ($info->state === State::Reserved) {
-            throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
-        }
-        if (self::needsReplacement($info, $fields, $queue)) {
-            $wasDeleted = $this->forgetDead($id);
-
-            // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
-            return !$wasDeleted;
-        }
-        $this->retryDead($id);
-
-        return true;
-    }
-
-    /** Whether a retry has another queue or other data than the stored job, and a new job can take its place. */
-    private static function needsReplacement(JobInfo $stored, array $fields, string $queue): bool
-    {
-        $storedData = json_decode(Payload::envelopeOf($stored) ?? '', true)['data'] ?? null;
-        $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $stored->queue;
-        $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $storedData;
-
-        // A new job would lose the link to a waiting parent (flowId) and the stored steps.
-        return $isChanged && $stored->flowId === null && !Job::hasSteps($storedData['commandName'] ?? null);
-    }
-
-    // ---- Delayed and bulk pushes -----------------------------------------------------------------------------------
 
     public function later($delay, $job, $data = '', $queue = null, ...$arguments)
     {
@@ -362,347 +203,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
-    /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
-    public function bulk($jobs, $data = '', $queue = null, ...$arguments)
-    {
-        $immediate = [];
-        foreach ((array) $jobs as $job) {
-            $delay = $this->delayOf($job);
-            if ($delay !== null) {
-                $this->later($delay, $job, $data, $queue);
-            } elseif ($this->shouldDispatchAfterCommit($job)) {
-                $this->push($job, $data, $queue);
-            } else {
-                $payload = $this->createPayload($job, $this->getQueue($queue), $data);
-                $immediate[] = [$job, $payload, $this->lastNamedArguments];
-                $this->raiseJobQueueingEvent($queue, $job, $payload, null);
-            }
-        }
-        if (!$this->deferIfNeeded(fn() => $this->pushBulk($immediate, $queue))) {
-            $this->pushBulk($immediate, $queue);
-        }
-    }
-
-    /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
-    private function pushBulk(array $immediate, mixed $queue): void
-    {
-        [$ids, $hasReconnected] = $this->send(
-            fn($producer, bool $hasReconnected) => [
-                $producer->pushMany($this->bulkItems($immediate, $queue)),
-                $hasReconnected,
-            ],
-        );
-        foreach ($ids as $i => $id) {
-            [$job, $payload, $named] = $immediate[$i];
-            if ($id instanceof DuplicateJob) {
-                // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
-                // taken by another job, and pushMessage() assigns a new one.
-                $id = $hasReconnected
-                    ? $id->id
-                    : $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named));
-            } elseif ($id instanceof \Throwable) {
-                throw $id;
-            }
-            $this->raiseJobQueuedEvent($queue, $id, $job, $payload, null);
-        }
-    }
-
-    // ---- Fetching a job --------------------------------------------------------------------------------------------
-
-    public function pop($queue = null, ...$arguments)
-    {
-        // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
-        $this->container->make(TransactionGuard::class)->noteOuterTransactions();
-        $queue = $this->getQueue($queue);
-        $this->removeUnlistedLimits($queue);
-        if (!$this->limitsStored) {
-            $this->storeLimits();
-        }
-        $job = $this->native()->reserve($queue, $this->retryAfter);
-        $job?->keepAlive(); // Keeps renewing the reservation while the job runs.
-
-        return $job ? new Job($this->container, $this, $job) : null;
-    }
-
-    // ---- Signals ---------------------------------------------------------------------------------------------------
-
-    /**
-     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a
-     * dispatch does.
-     *
-     * @param string $id the result of the job's jobId()
-     * @param string|null $key makes the job ignore later signals with the same key
-     * @return bool false if the job has ended. A dead job still receives the signal if it is retried.
-     * @throws NotFound there is no key, and the job does not exist or is done
-     */
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
-    {
-        // find() uses the store's own connection. It cannot read the job while the application's transaction locks
-        // SQLite, or while the job's dispatch is uncommitted.
-        $isSqliteLocked = $this->isInSqliteTransaction();
-        $isUnreadable = $isSqliteLocked || isset($this->uncommittedIsEncrypted[$id]);
-        $job = $isUnreadable ? null : $this->native()->find($id);
-
-        if ($this->mustEncryptSignal($id, $job, $value, $isSqliteLocked)) {
-            $value = EncryptedStep::encrypt($value);
-        }
-        $send = fn() => $this->send(
-            fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
-            traced: false,
-        );
-        if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
-            $this->container['db.transactions']->addCallback($send);
-        } elseif (!$this->deferIfNeeded($send)) {
-            return $send();
-        }
-
-        // The signal waits for the commit, so the result is a prediction. An unreadable job is assumed to be active.
-        return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isUnreadable;
-    }
-
-    /** Whether the store is in the application's SQLite database, and the application has a transaction open there. */
-    private function isInSqliteTransaction(): bool
-    {
-        $db = $this->sharedConnection($this->native());
-
-        return $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
-    }
-
-    /**
-     * A signal's value is encrypted if its job is. If a lock keeps the job from being read, the value is encrypted to
-     * be safe, since waitFor() can decrypt it in any job.
-     */
-    private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isSqliteLocked): bool
-    {
-        if (Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true))) {
-            return true;
-        }
-        // waitFor() would try to decrypt a plain value that happens to have the marker of encrypted values.
-        if (is_array($value) && isset($value[StepValue::ENCRYPTED])) {
-            return true;
-        }
-
-        return $this->uncommittedIsEncrypted[$id] ?? $isSqliteLocked;
-    }
-
-    // ---- Dead jobs -------------------------------------------------------------------------------------------------
-
-    /**
-     * Requeues a dead job. Returns false if the job is not dead.
-     *
-     * @internal
-     * @throws DuplicateJob a queued job has the same unique key
-     */
-    public function retryDead(string $id): bool
+    /** Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped. */
+    public function pushRaw($payload, $queue = null, array $options = [], ...$arguments)
     {
         try {
-            return (bool) $this->native()->retry($id, state: State::Dead);
-        } catch (NotFound) {
-            return false;
+            return $this->deadJobActions()->retryPayload($payload, $queue, onDuplicate: null);
+        } catch (DuplicateJob $e) {
+            return $e->id;
         }
-    }
-
-    /**
-     * @internal Deletes a dead or cancelled job. Returns false if there is none.
-     * @throws \JobQueue\ActionIncomplete it has steps that may still have to be reversed
-     */
-    public function forgetDead(string $id, bool $dryRun = false): bool
-    {
-        try {
-            return (bool) $this->native()->forget($id, state: State::Dead, dryRun: $dryRun);
-        } catch (NotFound) {
-            return false;
-        }
-    }
-
-    // ---- Child jobs ------------------------------------------------------------------------------------------------
-
-    /**
-     * Describes a Laravel job as a child of a step. Its parent waits for it, so it is never dropped or debounced.
-     *
-     * @internal
-     * @return array<mixed> the name, the payload and the push options
-     */
-    public function childItem(object $job, string $parentQueue, bool $parentIsEncrypted): array
-    {
-        if (!($job instanceof ShouldQueue)) {
-            throw new \InvalidArgumentException(
-                $job::class . ' cannot be a child job, because it does not implement ShouldQueue.',
-            );
-        }
-
-        $queue = $this->routeChild($job) ?? $parentQueue;
-        $payload = $this->createPayload($job, $this->getQueue($queue));
-        $fields = json_decode($payload, true);
-        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
-            $fields['data']['command'] = encrypt($fields['data']['command']);
-            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
-            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
-        }
-        $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);
-        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
-
-        return [$message['job'], $message['payload']] +
-            Arr::whereNotNull(
-                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
-            );
-    }
-
-    /** Returns the queue that a child job asks for, or null. Throws if the job asks for another connection. */
-    private function routeChild(object $job): mixed
-    {
-        $connection = $this->jobSetting($job, ConnectionAttribute::class, 'connection');
-        $queue = $this->jobSetting($job, QueueAttribute::class, 'queue');
-        // Laravel 13 has queue routes.
-        if (method_exists($this, 'resolveQueueFromQueueRoute')) {
-            $connection ??= $this->resolveConnectionFromQueueRoute($job);
-            $queue ??= $this->resolveQueueFromQueueRoute($job);
-        }
-        $connection ??= $this->connectionName;
-        if ($connection instanceof \UnitEnum) {
-            $connection = $connection->value ?? $connection->name;
-        }
-        if ($connection !== $this->connectionName) {
-            throw new \InvalidArgumentException(
-                $job::class .
-                    " is on the connection [$connection], but a child must be on that of its parent, " .
-                    "[$this->connectionName].",
-            );
-        }
-
-        return $queue;
-    }
-
-    // ---- Clearing, pausing and restarting --------------------------------------------------------------------------
-
-    public function clear($queue = null, ...$arguments): int
-    {
-        return $this->native()->clear($this->getQueue($queue));
-    }
-
-    /**
-     * @internal
-     * @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause
-     */
-    public function pauseInStore(string $queue, $ttl): void
-    {
-        $seconds = $ttl === null ? null : $this->secondsUntil($ttl);
-        if ($seconds === null || $seconds > 0) {
-            $this->native()->pause($queue, $seconds ?? 0);
-        } else {
-            $this->resumeInStore($queue);
-        }
-    }
-
-    /** @internal */
-    public function resumeInStore(string $queue): void
-    {
-        $this->native()->resume($queue);
-    }
-
-    /**
-     * Passes queue:restart on to this application's jobqueue:work processes (pools). Their child processes read
-     * Laravel's flag only between jobs, and all of them may be busy.
-     *
-     * @internal
-     */
-    public function restartPools(): void
-    {
-        foreach (array_unique(array_column($this->native()->workers(), 'name')) as $name) {
-            try {
-                if (str_starts_with((string) $name, $this->poolName(''))) {
-                    $this->native()->restartWorkers(name: $name);
-                }
-            } catch (NotFound) {
-                // The pool has seen Laravel's flag and has exited already.
-            }
-        }
-    }
-
-    /**
-     * The name of a pool in the store. It contains the application's name, because applications may share a store.
-     *
-     * @internal
-     */
-    public function poolName(string $name): string
-    {
-        return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
-    }
-
-    // ---- Configured limits and worker options ----------------------------------------------------------------------
-
-    /**
-     * Stores the configured concurrency and rate limits. An entry without values, such as ['queue' => 'mail'], removes
-     * that limit.
-     *
-     * @internal
-     * @param Native|null $store a temporary store to use instead of the real one, for checkLimits()
-     */
-    public function storeLimits(?Native $store = null): void
-    {
-        foreach ($this->settings['limits'] ?? [] as $i => $limit) {
-            $selection = Arr::only($limit, ['queue', 'group', 'name', 'tag', 'arg']);
-            $options = Arr::whereNotNull(array_diff_key($limit, $selection));
-            try {
-                $target = $store ?? $this->native();
-                if ($options) {
-                    $target->limit(...$selection + $options + ['note' => self::LIMIT_NOTE]);
-                } else {
-                    $target->removeLimit(...$selection);
-                }
-            } catch (\ValueError | \TypeError $e) {
-                throw new \InvalidArgumentException(
-                    "Invalid configuration: jobqueue.limits.$i: {$e->getMessage()}",
-                    previous: $e,
-                );
-            }
-        }
-        $this->limitsStored = !$store;
-    }
-
-    /**
-     * Removes the limits of a queue that the configuration no longer lists. Only the first call has an effect.
-     *
-     * @internal
-     */
-    public function removeUnlistedLimits(string $queue): void
-    {
-        if (isset($this->queuesWithCheckedLimits[$queue])) {
-            return;
-        }
-        $this->queuesWithCheckedLimits[$queue] = true;
-        $configured = collect($this->settings['limits'] ?? [])
-            ->where('queue', $queue)
-            ->all();
-        ConfiguredLimits::removeUnlisted($this->native(), $queue, self::LIMIT_NOTE, $configured);
-    }
-
-    /**
-     * Throws if a configured limit is invalid. It finds out by writing the limits to a temporary store in memory.
-     *
-     * @internal
-     */
-    public function checkLimits(): void
-    {
-        // A build without SQLite uses the real store.
-        $this->storeLimits(rescue(static fn() => new Native('memory:'), report: false));
-    }
-
-    /**
-     * @internal
-     * @return array<string, mixed> the settings that are options of JobQueue\Worker
-     */
-    public function workerOptions(): array
-    {
-        return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
-    }
-
-    // ---- Overrides that Laravel calls during a dispatch ------------------------------------------------------------
-
-    public function getJobTries($job, ...$arguments)
-    {
-        return parent::getJobTries($job, ...$arguments) ??
-            (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
     }
 
     protected function createObjectPayload($job, $queue, ...$arguments)
@@ -719,30 +227,82 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Lets a job with steps choose the payload's UUID, which becomes its id, because the application may already have
-     * read that from jobId(). This happens before the hooks, so that they see the final UUID.
+     * Converts Laravel's payload to what the extension needs to push the job.
+     *
+     * @internal
+     * @param array|null $named the job's named arguments, or null to read them from the payload
+     * @return array<string, mixed> the arguments for Native::push(), by parameter name
      */
-    protected function withCreatePayloadHooks($queue, array $payload, ...$arguments)
+    public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {
-        $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
-        if (is_object($job) && Job::hasSteps($job)) {
-            $id = $payload['uuid'] = $job->assignJobId();
-            $this->uncommittedIsEncrypted[$id] = $this->jobShouldBeEncrypted($job);
-            $this->container['db.transactions']->addCallback(fn() => Arr::forget($this->uncommittedIsEncrypted, $id));
+        $fields = json_decode($payload, true);
+        // Add the named arguments of a job object, unless the payload already has them or hides them.
+        if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
+            $fields += $named === null ? SerializedJob::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }
+        $timeout = $fields['timeout'] ?? null;
+        $options = $fields['jobqueue'] ?? [];
 
-        return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
+        return [
+            'job' => self::jobName($fields['displayName'] ?? null),
+            ...Payload::build($payload, $fields),
+            // A batch knows its failed jobs by this UUID.
+            'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
+            'queue' => $this->getQueue($queue),
+            'delay' => max($delay, $options['delay'] ?? 0) ?: null,
+            'tries' => 0, // Unlimited: only Laravel may give up on a job.
+            // See finalAttempt(). With null, the worker's --tries decides.
+            'recordStartsFrom' => match (true) {
+                !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
+                isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
+                default => null,
+            },
+            'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
+        ] +
+            $options +
+            array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
     }
 
-    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments)
+    /**
+     * Returns the job's name in the store, which allows 255 bytes. It ends before the first control character, because
+     * the name of an anonymous class contains a NUL byte.
+     */
+    private static function jobName(mixed $displayName): string
     {
-        if (is_object($job) && Job::hasSteps($job)) {
-            $job->assignJobId($jobId);
-        }
-        parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
+        $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
+
+        return mb_strcut(self::PREFIX . ($name ?: 'job'), 0, 255, 'UTF-8');
     }
 
-    // ---- Writing to the store, in transactions and in tests --------------------------------------------------------
+    /**
+     * Returns the number of the last attempt that Laravel allows with these tries, or 0 if they are unlimited.
+     * jobqueue:work records that attempt in the store before it starts. Otherwise, killing the whole worker would leave
+     * the attempt uncounted, and the job would run once too often.
+     *
+     * @internal
+     */
+    public static function finalAttempt(mixed $tries): int
+    {
+        return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_FINAL_ATTEMPT) : 1;
+    }
+
+    /**
+     * Pushes a result of message(), now or after the commit, and returns the job's id. If that id is taken, the job
+     * gets a new one, because Laravel's own drivers also accept the same payload twice.
+     *
+     * @internal
+     */
+    public function pushMessage(array $message): ?string
+    {
+        if ($this->deferIfNeeded(fn() => $this->pushMessage($message))) {
+            return $message['id'];
+        }
+        try {
+            return $this->send(fn($producer) => $producer->push(...$message));
+        } catch (DuplicateJob) {
+            return $this->send(fn($producer) => $producer->push(...['id' => null] + $message));
+        }
+    }
 
     /**
      * Schedules $write for after the application's commit and returns true, or returns false if the caller has to write
@@ -816,46 +376,49 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $this->container->make(SharedDatabase::class)->connection($native, $this->database);
     }
 
-    /** Advances the clock of a store in memory by as much as travel() has advanced Laravel's. */
-    private function followTestTime(): void
+    /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
+    public function bulk($jobs, $data = '', $queue = null, ...$arguments)
     {
-        $now = (float) Carbon::now()->format('U.u');
-        if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastLaravelTime ?? $now)) {
-            QueueInternals::advanceTime($this->native, min($now - $this->lastLaravelTime, self::MAX_DELAY_SECONDS));
+        $immediate = [];
+        foreach ((array) $jobs as $job) {
+            $delay = $this->delayOf($job);
+            if ($delay !== null) {
+                $this->later($delay, $job, $data, $queue);
+            } elseif ($this->shouldDispatchAfterCommit($job)) {
+                $this->push($job, $data, $queue);
+            } else {
+                $payload = $this->createPayload($job, $this->getQueue($queue), $data);
+                $immediate[] = [$job, $payload, $this->lastNamedArguments];
+                $this->raiseJobQueueingEvent($queue, $job, $payload, null);
+            }
         }
-        $this->lastLaravelTime = $now;
-        $this->hadTestTime = Carbon::hasTestNow();
-    }
-
-    /**
-     * Pushes a result of message(), now or after the commit, and returns the job's id. If that id is taken, the job
-     * gets a new one, because Laravel's own drivers also accept the same payload twice.
-     */
-    private function pushMessage(array $message): ?string
-    {
-        if ($this->deferIfNeeded(fn() => $this->pushMessage($message))) {
-            return $message['id'];
-        }
-        try {
-            return $this->send(fn($producer) => $producer->push(...$message));
-        } catch (DuplicateJob) {
-            return $this->send(fn($producer) => $producer->push(...['id' => null] + $message));
+        if (!$this->deferIfNeeded(fn() => $this->pushBulk($immediate, $queue))) {
+            $this->pushBulk($immediate, $queue);
         }
     }
 
-    // ---- Converting a job for the extension ------------------------------------------------------------------------
-
-    private function delayOf(mixed $job): mixed
+    /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
+    private function pushBulk(array $immediate, mixed $queue): void
     {
-        return $this->jobSetting($job, Delay::class, 'delay');
-    }
-
-    /** The value of a job's property or, since Laravel 13, of its attribute. */
-    private function jobSetting(mixed $job, string $attribute, string $property): mixed
-    {
-        return is_object($job) && method_exists($this, 'getAttributeValue')
-            ? $this->getAttributeValue($job, $attribute, $property)
-            : $job->$property ?? null;
+        [$ids, $hasReconnected] = $this->send(
+            fn($producer, bool $hasReconnected) => [
+                $producer->pushMany($this->bulkItems($immediate, $queue)),
+                $hasReconnected,
+            ],
+        );
+        foreach ($ids as $i => $id) {
+            [$job, $payload, $named] = $immediate[$i];
+            if ($id instanceof DuplicateJob) {
+                // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
+                // taken by another job, and pushMessage() assigns a new one.
+                $id = $hasReconnected
+                    ? $id->id
+                    : $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named));
+            } elseif ($id instanceof \Throwable) {
+                throw $id;
+            }
+            $this->raiseJobQueuedEvent($queue, $id, $job, $payload, null);
+        }
     }
 
     /**
@@ -873,60 +436,262 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
+    private function delayOf(mixed $job): mixed
+    {
+        return $this->jobSetting($job, Delay::class, 'delay');
+    }
+
+    /** The value of a job's property or, since Laravel 13, of its attribute. */
+    private function jobSetting(mixed $job, string $attribute, string $property): mixed
+    {
+        return is_object($job) && method_exists($this, 'getAttributeValue')
+            ? $this->getAttributeValue($job, $attribute, $property)
+            : $job->$property ?? null;
+    }
+
+    // ---- For workers and commands -----------------------------------------------------------------------------------
+
+    public function pop($queue = null, ...$arguments)
+    {
+        // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
+        $this->container->make(TransactionGuard::class)->noteOuterTransactions();
+        $queue = $this->getQueue($queue);
+        $this->removeUnlistedLimits($queue);
+        if (!$this->limitsStored) {
+            $this->storeLimits();
+        }
+        $job = $this->native()->reserve($queue, $this->retryAfter);
+        $job?->keepAlive(); // Keeps renewing the reservation while the job runs.
+
+        return $job ? new Job($this->container, $this, $job) : null;
+    }
+
+    public function clear($queue = null, ...$arguments): int
+    {
+        return $this->native()->clear($this->getQueue($queue));
+    }
+
+    /** @internal */
+    public function deadJobActions(): DeadJobActions
+    {
+        return new DeadJobActions($this);
+    }
+
+    /** @internal Stores the configured concurrency and rate limits. */
+    public function storeLimits(): void
+    {
+        Limits::store($this->native(), $this->settings['limits'] ?? []);
+        $this->limitsStored = true;
+    }
+
     /**
-     * Converts Laravel's payload to what the extension needs to push the job.
+     * Removes the limits of a queue that the configuration no longer lists. Only the first call has an effect.
      *
      * @internal
-     * @param array|null $named the job's named arguments, or null to read them from the payload
-     * @return array<string, mixed> the arguments for Native::push(), by parameter name
      */
-    public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
+    public function removeUnlistedLimits(string $queue): void
     {
-        $fields = json_decode($payload, true);
-        // Add the named arguments of a job object, unless the payload already has them or hides them.
-        if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
-            $fields += $named === null ? self::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
+        if (isset($this->queuesWithCheckedLimits[$queue])) {
+            return;
         }
-        $timeout = $fields['timeout'] ?? null;
-        $options = $fields['jobqueue'] ?? [];
-
-        return [
-            'job' => self::jobName($fields['displayName'] ?? null),
-            ...Payload::build($payload, $fields),
-            // A batch knows its failed jobs by this UUID.
-            'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
-            'queue' => $this->getQueue($queue),
-            'delay' => max($delay, $options['delay'] ?? 0) ?: null,
-            'tries' => 0, // Unlimited: only Laravel may give up on a job.
-            // See finalAttempt(). With null, the worker's --tries decides.
-            'recordStartsFrom' => match (true) {
-                !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
-                isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
-                default => null,
-            },
-            'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
-        ] +
-            $options +
-            array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
-    }
-
-    /** Returns the arguments, tags and context of a payload that lacks them, such as that of another driver. */
-    private static function recoveredFields(array $fields): array
-    {
-        $recovered = SerializedJob::payloadFields(SerializedJob::commandOf($fields), Payload::isHidden($fields));
-        $options = Arr::only($recovered['jobqueue'] ?? [], 'context');
-
-        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $options];
+        $this->queuesWithCheckedLimits[$queue] = true;
+        Limits::removeUnlisted($this->native(), $queue, $this->settings['limits'] ?? []);
     }
 
     /**
-     * Returns the job's name in the store, which allows 255 bytes. It ends before the first control character, because
-     * the name of an anonymous class contains a NUL byte.
+     * Throws if a configured limit is invalid. It finds out by writing the limits to a temporary store in memory.
+     *
+     * @internal
      */
-    private static function jobName(mixed $displayName): string
+    public function checkLimits(): void
     {
-        $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
+        // A build without SQLite uses the real store.
+        $store = rescue(static fn() => new Native('memory:'), report: false) ?? $this->native();
+        Limits::store($store, $this->settings['limits'] ?? []);
+    }
 
-        return mb_strcut(self::PREFIX . ($name ?: 'job'), 0, 255, 'UTF-8');
+    /**
+     * @internal
+     * @return array<string, mixed> the settings that are options of JobQueue\Worker
+     */
+    public function workerOptions(): array
+    {
+        return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
+    }
+
+    /**
+     * The name of a pool in the store. It contains the application's name, because applications may share a store.
+     *
+     * @internal
+     */
+    public function poolName(string $name): string
+    {
+        return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
+    }
+
+    /**
+     * Returns a hash that identifies the store. It is equal for connections with the same DSN, prefix and schema.
+     *
+     * @internal
+     */
+    public function location(): string
+    {
+        $namespace = Arr::only($this->settings['options'] ?? [], ['prefix', 'schema']);
+
+        return hash('sha256', serialize([$this->container->make(Store::class)->dsn($this->settings), $namespace]));
+    }
+
+    /**
+     * Extends the erasure of jobs, such as all of one user's, to what only Laravel knows: the rows of failed_jobs, the
+     * chained jobs inside a payload, and the cleanup after a deleted job.
+     */
+    private function registerEraser(Native $native): void
+    {
+        // A strong reference would keep the store's connection open until the next garbage collection.
+        $driver = \WeakReference::create($this);
+        QueueInternals::setEraser(
+            $native,
+            Eraser::FRAMEWORK,
+            static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
+            static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
+            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
+        );
+    }
+
+    /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */
+    public function __debugInfo(): array
+    {
+        // These are PHP's internal names of a private property and two protected ones.
+        $hidden = ["\0" . self::class . "\0settings", "\0*\0config", "\0*\0container"];
+
+        return array_fill_keys($hidden, '***') + get_mangled_object_vars($this);
+    }
+
+    // ---- Jobs with steps --------------------------------------------------------------------------------------------
+
+    public function getJobTries($job, ...$arguments)
+    {
+        return parent::getJobTries($job, ...$arguments) ??
+            (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
+    }
+
+    /**
+     * Lets a job with steps choose the payload's UUID, which becomes its id, because the application may already have
+     * read that from jobId(). This happens before the hooks, so that they see the final UUID.
+     */
+    protected function withCreatePayloadHooks($queue, array $payload, ...$arguments)
+    {
+        $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
+        if (is_object($job) && Job::hasSteps($job)) {
+            $id = $payload['uuid'] = $job->assignJobId();
+            $this->signalPreparer()->noteDispatch(
+                $id,
+                $this->jobShouldBeEncrypted($job),
+                $this->container['db.transactions'],
+            );
+        }
+
+        return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
+    }
+
+    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments)
+    {
+        if (is_object($job) && Job::hasSteps($job)) {
+            $job->assignJobId($jobId);
+        }
+        parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
+    }
+
+    /**
+     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a
+     * dispatch does.
+     *
+     * @param string $id the result of the job's jobId()
+     * @param string|null $key makes the job ignore later signals with the same key
+     * @return bool false if the job has ended. A failed job still receives the signal if it is retried.
+     * @throws NotFound there is no key, and the job does not exist or is done
+     */
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
+    {
+        $native = $this->native();
+        [$value, $isJobActive] = $this->signalPreparer()->prepare(
+            $native,
+            $this->sharedConnection($native),
+            $id,
+            $value,
+        );
+        $send = fn() => $this->send(
+            fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
+            traced: false,
+        );
+        if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
+            $this->container['db.transactions']->addCallback($send);
+        } elseif (!$this->deferIfNeeded($send)) {
+            return $send();
+        }
+
+        // The signal waits for the commit, so the result is a prediction.
+        return $isJobActive;
+    }
+
+    private function signalPreparer(): SignalPreparer
+    {
+        return $this->signalPreparer ??= new SignalPreparer();
+    }
+
+    /**
+     * Describes a Laravel job as a child of a step. Its parent waits for it, so it is never dropped or debounced.
+     *
+     * @internal
+     * @return array<mixed> the name, the payload and the push options
+     */
+    public function childItem(object $job, string $parentQueue, bool $parentIsEncrypted): array
+    {
+        if (!($job instanceof ShouldQueue)) {
+            throw new \InvalidArgumentException(
+                $job::class . ' cannot be a child job, because it does not implement ShouldQueue.',
+            );
+        }
+
+        $queue = $this->routeChild($job) ?? $parentQueue;
+        $payload = $this->createPayload($job, $this->getQueue($queue));
+        $fields = json_decode($payload, true);
+        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
+            $fields['data']['command'] = encrypt($fields['data']['command']);
+            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
+            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
+        }
+        $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);
+        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
+
+        return [$message['job'], $message['payload']] +
+            Arr::whereNotNull(
+                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
+            );
+    }
+
+    /** Returns the queue that a child job asks for, or null. Throws if the job asks for another connection. */
+    private function routeChild(object $job): mixed
+    {
+        $connection = $this->jobSetting($job, ConnectionAttribute::class, 'connection');
+        $queue = $this->jobSetting($job, QueueAttribute::class, 'queue');
+        // Laravel 13 has queue routes.
+        if (method_exists($this, 'resolveQueueFromQueueRoute')) {
+            $connection ??= $this->resolveConnectionFromQueueRoute($job);
+            $queue ??= $this->resolveQueueFromQueueRoute($job);
+        }
+        $connection ??= $this->connectionName;
+        if ($connection instanceof \UnitEnum) {
+            $connection = $connection->value ?? $connection->name;
+        }
+        if ($connection !== $this->connectionName) {
+            throw new \InvalidArgumentException(
+                $job::class .
+                    " is on the connection [$connection], but a child must be on that of its parent, " .
+                    "[$this->connectionName].",
+            );
+        }
+
+        return $queue;
     }
 }

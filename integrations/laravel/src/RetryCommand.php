@@ -129,7 +129,7 @@ final class RetryCommand extends Base
     {
         // This $row only describes a dead job in the store, so there is nothing to delete from failed_jobs.
         if (isset($row->isDeadJob)) {
-            return $driver->retryDead($row->id);
+            return $driver->deadJobActions()->retry($row->id);
         }
 
         $failer = $this->laravel['queue.failer'];
@@ -145,7 +145,7 @@ final class RetryCommand extends Base
         // provided that no other client has removed the row from failed_jobs.
         $payload = $this->refreshRetryUntil($this->resetAttempts($row->payload));
         $rowExists = fn() => (bool) $failer->find($row->id);
-        if (!$driver->retryPayload($payload, $row->queue, hasRecord: $rowExists)) {
+        if (!$driver->deadJobActions()->retryPayload($payload, $row->queue, hasRecord: $rowExists)) {
             return false;
         }
         if ($failer instanceof FailedJobTable) {

@@ -9,6 +9,7 @@ use Illuminate\Bus\ChainedBatch;
 use Illuminate\Contracts\Database\ModelIdentifier;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Eloquent\Relations\Relation;
+use Illuminate\Support\Arr;
 
 /**
  * Finds the tags and arguments of a job that exists only in serialized form: a later member of a chain, or a failed job
@@ -198,5 +199,14 @@ final class SerializedJob
     private static function modelClass(string $name): string
     {
         return Relation::getMorphedModel($name) ?? $name;
+    }
+
+    /** Returns the arguments, tags and context of a payload that lacks them, such as that of another driver. */
+    public static function recoveredFields(array $fields): array
+    {
+        $recovered = self::payloadFields(self::commandOf($fields), Payload::isHidden($fields));
+        $options = Arr::only($recovered['jobqueue'] ?? [], 'context');
+
+        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $options];
     }
 }

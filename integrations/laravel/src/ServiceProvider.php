@@ -16,22 +16,16 @@ use Illuminate\Queue\Console\RetryBatchCommand as StockRetryBatchCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobPopping;
-use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\Events\JobProcessed;
 use Illuminate\Queue\Events\JobRetryRequested;
+use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\Events\Looping;
-use Illuminate\Queue\Events\QueuePaused;
-use Illuminate\Queue\Events\QueueResumed;
-use Illuminate\Queue\Events\QueuesPaused;
-use Illuminate\Queue\Events\QueuesResumed;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Queue\QueueManager as StockManager;
-use Illuminate\Queue\Worker;
 use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
 use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
-use JobQueue\ActionIncomplete;
 use JobQueue\JobUndone;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Secret;
@@ -166,47 +160,9 @@ final class ServiceProvider extends Base
         });
     }
 
-    /**
-     * Copies queue:pause, queue:resume and queue:restart to the store, the database that holds the jobs. Laravel keeps
-     * them in its cache, which the process that fetches jobs for jobqueue:work cannot read.
-     */
-    private function forwardPausesAndRestarts(): void
-    {
-        $this->app['events']->listen(
-            QueuePaused::class,
-            fn(QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore(
-                $event->queue,
-                $event->ttl,
-            ),
-        );
-        $this->app['events']->listen(
-            QueueResumed::class,
-            fn(QueueResumed $event) => Queue::of($this->app, $event->connection)?->resumeInStore($event->queue),
-        );
-        $this->app['events']->listen(
-            QueuesPaused::class,
-            fn() => collect(Queue::all($this->app))->map->native()->each->pause(),
-        );
-        $this->app['events']->listen(QueuesResumed::class, function (): void {
-            foreach (Queue::all($this->app) as $driver) {
-                try {
-                    $driver->native()->resume();
-                } catch (ActionIncomplete) {
-                    // Queues that were paused individually are still paused. Laravel does the same, so it is no error.
-                }
-            }
-        });
-
-        $this->app['events']->listen(function (CommandFinished $event): void {
-            if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {
-                rescue(fn() => collect(Queue::all($this->app))->each->restartPools());
-            }
-        });
-    }
-
     public function boot(): void
     {
-        $this->forwardPausesAndRestarts();
+        (new ControlForwarder($this->app))->listen();
 
         // If the setting `replaces` lists "redis", the original connection is available as "redis-old". A job that has
         // failed there is retried on "redis", which now uses jobqueue.

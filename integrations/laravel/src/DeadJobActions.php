@@ -1,0 +1,128 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Support\Arr;
+use JobQueue\DuplicateJob;
+use JobQueue\JobInfo;
+use JobQueue\NotFound;
+use JobQueue\State;
+
+/**
+ * Retries and deletes the failed jobs of one queue connection, for commands such as queue:retry and queue:forget.
+ *
+ * A job that has failed permanently can exist twice: as a row in Laravel's failed_jobs, and as a "dead" job in the
+ * store, the database that holds the jobs. A retry prefers the dead job, which has the job's history and the results of
+ * its finished steps (see HasSteps).
+ *
+ * @internal
+ */
+final class DeadJobActions
+{
+    public function __construct(private readonly Queue $driver) {}
+
+    /**
+     * Retries a failed job, given its payload from failed_jobs, and returns its id. If the store still has the job,
+     * that one is requeued. Otherwise the payload is pushed as a new job, which never replaces a newer debounced one.
+     *
+     * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
+     * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
+     * @return string|null null if both the dead job and its row are gone, so someone else may have retried it
+     * @throws DuplicateJob a queued job has the same unique key
+     * @throws \ValueError the stored job is running or has been cancelled, or the store refuses to retry it
+     */
+    public function retryPayload(
+        string $payload,
+        mixed $queue,
+        ?string $onDuplicate = 'error',
+        ?\Closure $hasRecord = null,
+    ): ?string {
+        $fields = json_decode($payload, true);
+        // A payload from failed_jobs names the dead job that it was copied from.
+        $id = $fields[Job::DEAD_ID_FIELD] ?? null;
+        // A job that is retried by its own failed() or a JobFailed listener may not be dead yet, so a copy is pushed.
+        // A job with steps is never copied, because the copy would lack its progress.
+        $reusesStoredJob =
+            $id && ($id !== $this->driver->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
+        if ($reusesStoredJob) {
+            $info = $this->driver->native()->find($id);
+            if ($info && $this->retryOrDeleteStored($info, $fields, $this->driver->getQueue($queue))) {
+                return $id;
+            }
+            if ($hasRecord && !$hasRecord()) {
+                return null;
+            }
+        }
+        // A retry runs at once, so the options that debounce the job are left out.
+        $message = Arr::except($this->driver->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
+
+        return $this->driver->pushMessage(
+            ['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message,
+        );
+    }
+
+    /**
+     * Requeues a job that the store still has, and returns true. If the caller has changed its queue or data, this
+     * deletes the dead job instead and returns false, so that the caller pushes the changed payload.
+     */
+    private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
+    {
+        $id = $info->id;
+        if ($info->reason === 'cancelled') {
+            throw new \ValueError("job \"$id\" was cancelled; to run it, use \"php artisan jobqueue retry $id\"");
+        }
+        if ($info->state === State::Reserved) {
+            throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
+        }
+        if (self::needsReplacement($info, $fields, $queue)) {
+            $wasDeleted = $this->forget($id);
+
+            // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
+            return !$wasDeleted;
+        }
+        $this->retry($id);
+
+        return true;
+    }
+
+    /** Whether a retry has another queue or other data than the stored job, and a new job can take its place. */
+    private static function needsReplacement(JobInfo $stored, array $fields, string $queue): bool
+    {
+        $storedData = json_decode(Payload::envelopeOf($stored) ?? '', true)['data'] ?? null;
+        $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $stored->queue;
+        $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $storedData;
+
+        // A new job would lose the link to a waiting parent (flowId) and the stored steps.
+        return $isChanged && $stored->flowId === null && !Job::hasSteps($storedData['commandName'] ?? null);
+    }
+
+    /**
+     * Requeues a dead job. Returns false if the job is not dead.
+     *
+     * @throws DuplicateJob a queued job has the same unique key
+     */
+    public function retry(string $id): bool
+    {
+        try {
+            return (bool) $this->driver->native()->retry($id, state: State::Dead);
+        } catch (NotFound) {
+            return false;
+        }
+    }
+
+    /**
+     * Deletes a dead or cancelled job. Returns false if there is none.
+     * @throws \JobQueue\ActionIncomplete it has steps that may still have to be reversed
+     */
+    public function forget(string $id, bool $dryRun = false): bool
+    {
+        try {
+            return (bool) $this->driver->native()->forget($id, state: State::Dead, dryRun: $dryRun);
+        } catch (NotFound) {
+            return false;
+        }
+    }
+}
