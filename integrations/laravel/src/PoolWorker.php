@@ -12,15 +12,12 @@ use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
 use Illuminate\Queue\WorkerStopReason;
-use Illuminate\Support\Arr;
-use Illuminate\Support\Str;
 use JobQueue\Event;
 use JobQueue\Internal\JobInternals;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Internal\WorkerInternals;
 use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
-use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\RecordedException;
 use JobQueue\State;
@@ -48,17 +45,11 @@ use JobQueue\Worker as NativeWorker;
 #[\AllowDynamicProperties]
 final class PoolWorker extends Worker
 {
-    /** Seconds before the first, second, ... redelivery of a job whose process died, capped by retry_after. */
-    private const CRASH_BACKOFF = [0, 1, 5, 15, 60];
-
     /**
      * How long the checks of prepareForJob() stay valid while a child waits for a job: 30 ms. ControlFlags caches
      * Laravel's flags for another 30 ms, so a pause or restart applies within the documented 60 ms.
      */
     private const CHECKS_VALID_FOR_NS = 30_000_000;
-
-    /** How long to remember that a timeout was reported. It has to outlast the job's remaining attempts. */
-    private const TIMEOUT_MARKER_SECONDS = 30 * 86400;
 
     private NativeWorker $pool;
 
@@ -127,14 +118,13 @@ final class PoolWorker extends Worker
         // One handler serves all jobs that Laravel has pushed, whose names have a common prefix. The pool emits
         // 'looping' before each job, and starts none if the listener returns false.
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
-        $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
+        $this->pool = (new PoolFactory($this->app, $this->events, $this->driver))
+            ->create($poolOptions, $this->workerOptions)
             ->resolver(static fn(string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
             ->on('child.started', fn() => $this->betweenJobs($this->startChild(...)))
             ->on('idle', fn() => rescue(fn() => $this->betweenJobs($this->prepareForJob(...)), report: false))
             ->on('looping', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
-            ->on('job.crashed', $this->reportCrash(...))
-            ->on('queue.long_wait', $this->raiseLongWait(...))
             ->on('child.stopping', fn() => $this->betweenJobs(fn() => rescue($this->stopChild(...))));
         if ($this->driver->tracing) {
             WorkerTracing::flushWith($this->pool);
@@ -142,98 +132,6 @@ final class PoolWorker extends Worker
 
         return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
     }
-
-    // ---- Overrides of Laravel's worker ------------------------------------------------------------------------------
-
-    /**
-     * Laravel's timeout handler calls this last, to end the process. It does nothing during replayTimeout(), where the
-     * timeout happened in an earlier process.
-     */
-    public function kill(...$arguments)
-    {
-        if ($this->interruptibleJob) {
-            $this->interruptibleJob->abandon();
-            parent::kill(...$arguments);
-        }
-    }
-
-    /**
-     * Processes a job, but does not rethrow the error of a cancelled one. Cancelling thousands of jobs would otherwise
-     * send as many reports to the error tracker.
-     */
-    public function process($connectionName, $job, WorkerOptions $options, ...$arguments)
-    {
-        try {
-            parent::process($connectionName, $job, $options, ...$arguments);
-        } catch (\Throwable $e) {
-            $isCancellation = $job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error;
-            if (!$isCancellation) {
-                throw $e;
-            }
-        }
-    }
-
-    /**
-     * Also reports two failures that Laravel could not see when they happened:
-     * - jobqueue itself has failed the job, for example because it was cancelled (see handleDeadJob()).
-     * - The previous attempt timed out, and its process was killed.
-     *
-     * They are reported here because Laravel calls this method right after JobProcessing, whose listeners restore the
-     * job's tenant and context. The application sees the same events as for a job without tries left.
-     */
-    protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
-    {
-        if ($job instanceof DeadJob) {
-            $job->fail($job->error);
-
-            throw $job->error;
-        }
-        if ($job instanceof Job) {
-            $this->reportEarlierTimeout($job);
-        }
-        parent::markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments);
-    }
-
-    /** Prefers the exception whose stack trace shows where the job was when it timed out. */
-    protected function timeoutExceededException($job, ...$arguments)
-    {
-        return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
-    }
-
-    protected function queueShouldRestart($lastRestart, ...$arguments)
-    {
-        return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart, ...$arguments));
-    }
-
-    /**
-     * Called by Laravel 12. queue:pause records a pause both in Laravel's cache and in the store. `jobqueue resume`
-     * clears only the store, so the flag in the cache counts only if the store agrees. The master also stops fetching
-     * from a paused queue, but this check lets a child notice the pause sooner.
-     */
-    protected function queuePaused($connectionName, $queue, ...$arguments)
-    {
-        return $this->flags->remember(
-            "paused:$queue",
-            fn() => parent::queuePaused($connectionName, $queue, ...$arguments) &&
-                QueueInternals::isPaused($this->driver->native(), $queue),
-        );
-    }
-
-    /** The equivalent of queuePaused() in Laravel 13. */
-    protected function getPausedQueues($connectionName, $queues, ...$arguments)
-    {
-        return $this->flags->remember(
-            'paused',
-            fn() => array_values(
-                array_filter(
-                    parent::getPausedQueues($connectionName, $queues, ...$arguments),
-                    fn(string $queue) => QueueInternals::isPaused($this->driver->native(), $queue),
-                ),
-            ),
-        );
-    }
-
-    // ---- In the master: setting up the pool -------------------------------------------------------------------------
 
     /** @throws \ValueError if the pool cannot run in this process */
     private function checkRequirements(): void
@@ -257,48 +155,7 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Returns the options of JobQueue\Worker: $poolOptions, the connection's settings, and queue:work's options. */
-    private function nativeOptions(array $poolOptions): array
-    {
-        $options = $this->workerOptions;
-
-        $settings = Arr::mapWithKeys(
-            $this->driver->workerOptions(),
-            fn($value, $name) => [Str::camel($name) => $value],
-        );
-
-        return array_filter(
-            $poolOptions +
-                $settings + [
-                    'name' => $this->driver->poolName($options->name),
-                    'timeout' => max($options->timeout, 0),
-                    'sleep' => $options->sleep,
-                    'rest' => $options->rest,
-                    'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
-                    'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
-                    'backoff' => array_map(
-                        fn(int $seconds) => min($seconds, $this->driver->retryAfter),
-                        self::CRASH_BACKOFF,
-                    ),
-                    // If the whole worker is killed, only attempts whose start was stored count. Storing the start of
-                    // the last allowed attempt keeps a job with --tries=1 from running twice. A job with its own tries
-                    // overrides this number.
-                    'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
-                    // --max-jobs and --max-time apply to the pool as a whole.
-                    'recycleJobs' => max((int) $options->maxJobs, 0),
-                    'recycleTime' => max((float) $options->maxTime, 0),
-                    'recycleScope' => 'pool',
-                    'forwardSignals' => true,
-                    // These are turned off, because Laravel limits tries and memory, and prints the output.
-                    'tries' => 0,
-                    'recycleMemory' => 0,
-                    'output' => 'quiet',
-                ],
-            static fn($value) => $value !== null,
-        );
-    }
-
-    // ---- In a child: starting, and the checks between jobs ----------------------------------------------------------
+    // ---- The life of a child ----------------------------------------------------------------------------------------
 
     private function startChild(): void
     {
@@ -342,6 +199,77 @@ final class PoolWorker extends Worker
         return $mayTakeJob;
     }
 
+    /** Runs one job through Laravel's worker. Returns its result, for a parent job that waits for it. */
+    private function handleJob(NativeJob $native): mixed
+    {
+        JobInternals::onInterrupt($native, $this->interruptJob(...));
+        $this->isIdleEventDue = false;
+        $this->checksValidUntilNs = 0;
+        $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
+        $this->jobsProcessed++;
+        try {
+            $this->raiseAfterJobPopEvent($this->connectionName, $job);
+            $this->runJob($job, $this->connectionName, $this->workerOptions);
+        } catch (\Throwable $e) {
+            // runJob() catches the job's exceptions, so Laravel itself has failed, perhaps because a deployment has
+            // removed its files. queue:work would exit, and so does this child.
+            $this->exitStatusAndReason = [self::EXIT_ERROR, null];
+            $this->exceptions->report($e);
+        } finally {
+            $this->interruptibleJob = null;
+            $this->lastJobProcessedAt = hrtime(true) / 1e9;
+            $job->abandon(); // Releases the job, unless it has been deleted, released or failed.
+        }
+
+        return $job->result;
+    }
+
+    private function stopChild(): void
+    {
+        $this->raiseIdleEvent();
+        if ($this->childStarted) {
+            // Pass on a pending queue:restart. The child that replaces this one would read its timestamp into
+            // $lastRestart, and so take it for an old request.
+            rescue($this->restartPoolIfFlagged(...), report: false);
+        }
+        [$status, $reason] =
+            $this->exitStatusAndReason ??
+            ($this->findOwnReasonToExit() ?? [self::EXIT_SUCCESS, $this->poolStopReason()]);
+        $this->callInherited('stop', [
+            'status' => $status,
+            'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
+        ]);
+        $this->app->terminate();
+    }
+
+    /**
+     * Calls code that runs outside any job, and rolls back the transactions that it leaves open. If it throws, for
+     * example during an outage of the cache, the pool backs off and repeats it.
+     */
+    private function betweenJobs(\Closure $callback): mixed
+    {
+        try {
+            return $callback();
+        } catch (\Throwable $e) {
+            $shouldReport = WorkerInternals::backOff($this->pool, $e);
+            if ($shouldReport) {
+                rescue(fn() => $this->exceptions->report($e), report: false);
+            }
+
+            throw $e;
+        } finally {
+            $this->app->make(TransactionGuard::class)->rollBackAndReport();
+        }
+    }
+
+    private function raiseIdleEvent(): void
+    {
+        if ($this->isIdleEventDue && class_exists(WorkerIdle::class)) {
+            $this->events->dispatch(new WorkerIdle($this->connectionName, $this->queueNames, $this->workerOptions));
+        }
+        $this->isIdleEventDue = false;
+    }
+
     private function exitIfChildMustStop(): void
     {
         $this->exitStatusAndReason ??= $this->findOwnReasonToExit();
@@ -352,6 +280,79 @@ final class PoolWorker extends Worker
 
             exit(); // The pool calls stopChild(), and replaces the child unless the pool itself is stopping.
         }
+    }
+
+    /**
+     * Returns the exit status and WorkerStopReason value if this child's own state requires it to stop, or else null.
+     *
+     * @return array{int, ?string}|null
+     */
+    private function findOwnReasonToExit(): ?array
+    {
+        $options = $this->workerOptions;
+
+        return match (true) {
+            !$this->childStarted => [self::EXIT_ERROR, null], // startChild() has thrown.
+            $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
+            $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
+            $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory) => [
+                static::$memoryExceededExitCode ?? self::EXIT_MEMORY_LIMIT,
+                'memory',
+            ],
+            default => null,
+        };
+    }
+
+    /** The WorkerStopReason value for a child that the pool has told to exit. */
+    private function poolStopReason(): ?string
+    {
+        $options = $this->workerOptions;
+
+        return match (true) {
+            $this->restartRequested,
+            rescue(fn() => parent::queueShouldRestart($this->lastRestart), report: false)
+                => 'restart_signal',
+            $options->maxTime > 0 && (hrtime(true) - $this->startedAtNs) / 1e9 >= $options->maxTime => 'max_time',
+            $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => 'max_jobs',
+            (bool) $options->stopWhenEmpty => 'empty',
+            ($options->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
+            default => null,
+        };
+    }
+
+    /**
+     * Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares.
+     */
+    private function callInherited(string $method, array $arguments = []): void
+    {
+        $arguments += [
+            'connectionName' => $this->connectionName,
+            'queue' => $this->queueNames,
+            'options' => $this->workerOptions,
+        ];
+        $declared = array_column((new \ReflectionMethod($this, $method))->getParameters(), null, 'name');
+        $this->$method(...array_intersect_key($arguments, $declared));
+    }
+
+    // ---- queue:restart and queue:pause ------------------------------------------------------------------------------
+
+    /**
+     * Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did.
+     */
+    private function restartPoolIfFlagged(): bool
+    {
+        if ($this->restartRequested || !$this->queueShouldRestart($this->lastRestart)) {
+            return false;
+        }
+        $this->restartRequested = true;
+        $this->pool->restart();
+
+        return true;
+    }
+
+    protected function queueShouldRestart($lastRestart, ...$arguments)
+    {
+        return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart, ...$arguments));
     }
 
     /**
@@ -384,53 +385,93 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did.
+     * Called by Laravel 12. queue:pause records a pause both in Laravel's cache and in the store. `jobqueue resume`
+     * clears only the store, so the flag in the cache counts only if the store agrees. The master also stops fetching
+     * from a paused queue, but this check lets a child notice the pause sooner.
      */
-    private function restartPoolIfFlagged(): bool
+    protected function queuePaused($connectionName, $queue, ...$arguments)
     {
-        if ($this->restartRequested || !$this->queueShouldRestart($this->lastRestart)) {
-            return false;
-        }
-        $this->restartRequested = true;
-        $this->pool->restart();
-
-        return true;
+        return $this->flags->remember(
+            "paused:$queue",
+            fn() => parent::queuePaused($connectionName, $queue, ...$arguments) &&
+                QueueInternals::isPaused($this->driver->native(), $queue),
+        );
     }
 
-    private function raiseIdleEvent(): void
+    /** The equivalent of queuePaused() in Laravel 13. */
+    protected function getPausedQueues($connectionName, $queues, ...$arguments)
     {
-        if ($this->isIdleEventDue && class_exists(WorkerIdle::class)) {
-            $this->events->dispatch(new WorkerIdle($this->connectionName, $this->queueNames, $this->workerOptions));
-        }
-        $this->isIdleEventDue = false;
+        return $this->flags->remember(
+            'paused',
+            fn() => array_values(
+                array_filter(
+                    parent::getPausedQueues($connectionName, $queues, ...$arguments),
+                    fn(string $queue) => QueueInternals::isPaused($this->driver->native(), $queue),
+                ),
+            ),
+        );
     }
 
-    // ---- In a child: running a job, and timeouts --------------------------------------------------------------------
+    // ---- Jobs that have failed outside Laravel ----------------------------------------------------------------------
 
-    /** Runs one job through Laravel's worker. Returns its result, for a parent job that waits for it. */
-    private function handleJob(NativeJob $native): mixed
+    /**
+     * Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks
+     * are updated.
+     */
+    private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        JobInternals::onInterrupt($native, $this->interruptJob(...));
-        $this->isIdleEventDue = false;
+        if ($info->state !== State::Dead || DeadJob::wasFailedByLaravel($info) || Payload::envelopeOf($info) === null) {
+            return;
+        }
         $this->checksValidUntilNs = 0;
-        $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
-        $this->jobsProcessed++;
-        try {
-            $this->raiseAfterJobPopEvent($this->connectionName, $job);
-            $this->runJob($job, $this->connectionName, $this->workerOptions);
-        } catch (\Throwable $e) {
-            // runJob() catches the job's exceptions, so Laravel itself has failed, perhaps because a deployment has
-            // removed its files. queue:work would exit, and so does this child.
-            $this->exitStatusAndReason = [self::EXIT_ERROR, null];
-            $this->exceptions->report($e);
-        } finally {
-            $this->interruptibleJob = null;
-            $this->lastJobProcessedAt = hrtime(true) / 1e9;
-            $job->abandon(); // Releases the job, unless it has been deleted, released or failed.
+        if ($this->resetScope) {
+            ($this->resetScope)();
         }
-
-        return $job->result;
+        $this->runJob(
+            new DeadJob($this->app, $info, $this->connectionName, $cause),
+            $this->connectionName,
+            $this->workerOptions,
+        );
     }
+
+    /**
+     * Processes a job, but does not rethrow the error of a cancelled one. Cancelling thousands of jobs would otherwise
+     * send as many reports to the error tracker.
+     */
+    public function process($connectionName, $job, WorkerOptions $options, ...$arguments)
+    {
+        try {
+            parent::process($connectionName, $job, $options, ...$arguments);
+        } catch (\Throwable $e) {
+            $isCancellation = $job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error;
+            if (!$isCancellation) {
+                throw $e;
+            }
+        }
+    }
+
+    /**
+     * Also reports two failures that Laravel could not see when they happened:
+     * - jobqueue itself has failed the job, for example because it was cancelled (see handleDeadJob()).
+     * - The previous attempt timed out, and its process was killed.
+     *
+     * They are reported here because Laravel calls this method right after JobProcessing, whose listeners restore the
+     * job's tenant and context. The application sees the same events as for a job without tries left.
+     */
+    protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
+    {
+        if ($job instanceof DeadJob) {
+            $job->fail($job->error);
+
+            throw $job->error;
+        }
+        if ($job instanceof Job) {
+            $this->reportEarlierTimeout($job);
+        }
+        parent::markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments);
+    }
+
+    // ---- Timeouts ---------------------------------------------------------------------------------------------------
 
     /**
      * The extension calls this when the running job times out, or is cancelled or shut down by force. After a timeout,
@@ -475,6 +516,24 @@ final class PoolWorker extends Worker
     }
 
     /**
+     * Laravel's timeout handler calls this last, to end the process. It does nothing during replayTimeout(), where the
+     * timeout happened in an earlier process.
+     */
+    public function kill(...$arguments)
+    {
+        if ($this->interruptibleJob) {
+            $this->interruptibleJob->abandon();
+            parent::kill(...$arguments);
+        }
+    }
+
+    /** Prefers the exception whose stack trace shows where the job was when it timed out. */
+    protected function timeoutExceededException($job, ...$arguments)
+    {
+        return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
+    }
+
+    /**
      * A job that times out inside a blocking call is killed before any PHP code can run. Laravel learns of that timeout
      * here, at the next delivery.
      *
@@ -487,18 +546,7 @@ final class PoolWorker extends Worker
             return;
         }
         $info = $this->driver->native()->find($native->id);
-        $previous = last($info->history ?? []);
-        // If PHP code had handled the timeout, the attempt would have recorded the class of Laravel's exception.
-        $isUnreportedTimeout = ($previous['outcome'] ?? null) === 'timed_out' && $previous['class'] === null;
-        if (!$isUnreportedTimeout) {
-            return;
-        }
-
-        // If this run suspends itself to wait (see HasSteps), it adds nothing to the history, and the next delivery
-        // finds the same timeout. A marker in the cache prevents a second report. The marker identifies the attempt by
-        // its end time, because queue:retry resets the attempt numbers.
-        $marker = "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}";
-        if (!$this->cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS)) {
+        if (!$info || !UnreportedTimeout::claim($info, $this->cache)) {
             return;
         }
         $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
@@ -516,137 +564,5 @@ final class PoolWorker extends Worker
         rescue(fn() => $this->runTimeoutHandler($job));
         $this->interruptibleJob = $job;
         $job->standsForPreviousAttempt = false;
-    }
-
-    // ---- In a child: reporting what the pool has detected -----------------------------------------------------------
-
-    /**
-     * Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks
-     * are updated.
-     */
-    private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
-    {
-        if ($info->state !== State::Dead || DeadJob::wasFailedByLaravel($info) || Payload::envelopeOf($info) === null) {
-            return;
-        }
-        $this->checksValidUntilNs = 0;
-        if ($this->resetScope) {
-            ($this->resetScope)();
-        }
-        $this->runJob(
-            new DeadJob($this->app, $info, $this->connectionName, $cause),
-            $this->connectionName,
-            $this->workerOptions,
-        );
-    }
-
-    /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
-    private function reportCrash(Event $event): void
-    {
-        $name = substr($event->job->name, strlen(Queue::PREFIX));
-        $this->app['log']->error("The process running job $name ({$event->job->id}) crashed.", $event->data);
-    }
-
-    private function raiseLongWait(Event $event): void
-    {
-        rescue(
-            fn() => $this->events->dispatch(
-                new LongWaitDetected($this->connectionName, $event->queue, $event->data['wait']),
-            ),
-        );
-    }
-
-    // ---- In a child: stopping ---------------------------------------------------------------------------------------
-
-    /**
-     * Returns the exit status and WorkerStopReason value if this child's own state requires it to stop, or else null.
-     *
-     * @return array{int, ?string}|null
-     */
-    private function findOwnReasonToExit(): ?array
-    {
-        $options = $this->workerOptions;
-
-        return match (true) {
-            !$this->childStarted => [self::EXIT_ERROR, null], // startChild() has thrown.
-            $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
-            $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
-            $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory) => [
-                static::$memoryExceededExitCode ?? self::EXIT_MEMORY_LIMIT,
-                'memory',
-            ],
-            default => null,
-        };
-    }
-
-    /** The WorkerStopReason value for a child that the pool has told to exit. */
-    private function poolStopReason(): ?string
-    {
-        $options = $this->workerOptions;
-
-        return match (true) {
-            $this->restartRequested,
-            rescue(fn() => parent::queueShouldRestart($this->lastRestart), report: false)
-                => 'restart_signal',
-            $options->maxTime > 0 && (hrtime(true) - $this->startedAtNs) / 1e9 >= $options->maxTime => 'max_time',
-            $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => 'max_jobs',
-            (bool) $options->stopWhenEmpty => 'empty',
-            ($options->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
-            default => null,
-        };
-    }
-
-    private function stopChild(): void
-    {
-        $this->raiseIdleEvent();
-        if ($this->childStarted) {
-            // Pass on a pending queue:restart. The child that replaces this one would read its timestamp into
-            // $lastRestart, and so take it for an old request.
-            rescue($this->restartPoolIfFlagged(...), report: false);
-        }
-        [$status, $reason] =
-            $this->exitStatusAndReason ??
-            ($this->findOwnReasonToExit() ?? [self::EXIT_SUCCESS, $this->poolStopReason()]);
-        $this->callInherited('stop', [
-            'status' => $status,
-            'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
-        ]);
-        $this->app->terminate();
-    }
-
-    // ---- Helpers ----------------------------------------------------------------------------------------------------
-
-    /**
-     * Calls code that runs outside any job, and rolls back the transactions that it leaves open. If it throws, for
-     * example during an outage of the cache, the pool backs off and repeats it.
-     */
-    private function betweenJobs(\Closure $callback): mixed
-    {
-        try {
-            return $callback();
-        } catch (\Throwable $e) {
-            $shouldReport = WorkerInternals::backOff($this->pool, $e);
-            if ($shouldReport) {
-                rescue(fn() => $this->exceptions->report($e), report: false);
-            }
-
-            throw $e;
-        } finally {
-            $this->app->make(TransactionGuard::class)->rollBackAndReport();
-        }
-    }
-
-    /**
-     * Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares.
-     */
-    private function callInherited(string $method, array $arguments = []): void
-    {
-        $arguments += [
-            'connectionName' => $this->connectionName,
-            'queue' => $this->queueNames,
-            'options' => $this->workerOptions,
-        ];
-        $declared = array_column((new \ReflectionMethod($this, $method))->getParameters(), null, 'name');
-        $this->$method(...array_intersect_key($arguments, $declared));
     }
 }
