@@ -39,15 +39,7 @@ trait InteractsWithJobs
     /** Replaces the queue if the extension is not loaded, and is null otherwise. */
     private ?PushRecorder $pushRecorder = null;
     private ?JobRunner $jobRunner = null;
-    /**
-     * Every push in order. An entry is the job.pushed event until the job is visible in the store, which may need a
-     * commit. snapshotCommittedJobs() then replaces it by a snapshot of the job.
-     *
-     * @var list<JobInfo|Event>
-     */
-    private array $pushedJobs = [];
-    /** @var list<int> for each of $pushedJobs, the number under which $jobTransactions reports its rollback, or 0 */
-    private array $pushLabels = [];
+    private ?PushLog $jobPushLog = null;
     /** Imitates rollbacks for a queue in memory. Its check() removes the jobs that were rolled back. */
     private ?MemoryTransactions $jobTransactions = null;
 
@@ -96,9 +88,10 @@ trait InteractsWithJobs
         }
         $queue->forget(all: true, withoutUndo: true);
 
+        $this->jobPushLog = new PushLog($queue, $this->jobTransactions);
+
         return $queue->on('job.pushed', function (Event $event): void {
-            $this->pushedJobs[] = $this->findPushedJob($event);
-            $this->pushLabels[] = $this->jobTransactions->label ?? 0;
+            $this->jobPushLog?->record($event);
         });
     }
 
@@ -251,7 +244,7 @@ trait InteractsWithJobs
             PushRecorder::install(null);
         }
         $this->jobRunner = $this->jobQueue = $this->jobTransactions = null;
-        $this->pushedJobs = $this->pushLabels = [];
+        $this->jobPushLog = null;
     }
 
     private function jobRunner(): JobRunner
@@ -259,20 +252,8 @@ trait InteractsWithJobs
         return $this->jobRunner ??= new JobRunner($this->jobQueue(), $this->createJobWorker($this->jobQueue()));
     }
 
-    /** Returns the job of a job.pushed event, or the event itself if the job is not visible in the store. */
-    private function findPushedJob(Event $push): JobInfo|Event
-    {
-        assert(is_string($push->data['id']));
-        // find() misses a member of a flow that waits for other members. If the flow exists, the event's description of
-        // that member is used instead.
-        $member = $push->data['info'] ?? null;
-
-        return $this->jobQueue()->find($push->data['id']) ??
-            ($member instanceof JobInfo && $this->jobQueue()->findFlow((string) $member->flowId) ? $member : $push);
-    }
-
     /**
-     * Saves the newly visible jobs in $pushedJobs, and returns all pushed jobs that were not rolled back. Call this
+     * Saves the newly committed jobs, and returns all pushed jobs that were not rolled back. Call this
      * before a job runs, because the store no longer has it once it has finished.
      *
      * @return array<JobInfo>
@@ -282,18 +263,8 @@ trait InteractsWithJobs
         if ($this->pushRecorder) {
             return $this->pushRecorder->jobs();
         }
-        $this->jobTransactions?->check();
-        $this->pushedJobs = array_map(
-            fn($job) => $job instanceof Event ? $this->findPushedJob($job) : $job,
-            $this->pushedJobs,
-        );
 
-        return array_filter(
-            $this->pushedJobs,
-            fn($job, int $i) => $job instanceof JobInfo &&
-                !isset($this->jobTransactions->rolledBack[$this->pushLabels[$i]]),
-            ARRAY_FILTER_USE_BOTH,
-        );
+        return $this->jobPushLog?->snapshotCommittedJobs() ?? [];
     }
 
     private function describePushedJobs(): string
