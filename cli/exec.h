@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs an external program for each job. exec.c implements the worker, program.c spawns and waits
- * for the program, split_args.c splits its command line, and environment.c builds its environment.
+ * Runs an external program for each job. exec.c implements the worker, spawn.c starts the program,
+ * program.c waits for it, split_args.c splits its command line, and environment.c builds its
+ * environment.
  */
 #ifndef JOBQUEUE_CLI_EXEC_H
 #define JOBQUEUE_CLI_EXEC_H
@@ -42,6 +43,21 @@ int os_process_fd(pid_t pid);
 extern const bool os_can_kill_on_parent_exit;
 void os_kill_on_parent_exit(void);
 
+/* ---- spawn.c --------------------------------------------------------------------------------- */
+
+/* Resolves an executable, searching $PATH if the name has no slash. Returns 0 or an errno. */
+int program_find(const char *name, char *path, size_t size);
+/* Starts the program with `in` as its stdin and `err` as its stderr. Returns 0 or an errno value.
+ * The program stays in this process group, because the worker's supervisor process kills the group
+ * on a timeout. */
+int program_spawn(const char *path, char *const *args, char *const *env, int in, int err,
+                  pid_t *pid_out);
+/* Call at the start of main. The worker starts each job's program through "jobqueue --exec-child",
+ * a wrapper that makes the program die when the worker dies. If this process is that wrapper, the
+ * function executes the program, and returns an exit code only if that fails. In any other process
+ * it returns -1. */
+int program_run_wrapper(int argc, char **argv);
+
 /* ---- program.c ------------------------------------------------------------------------------- */
 
 enum { LAST_LINE_SIZE = 1024 };
@@ -54,16 +70,9 @@ typedef struct {
     size_t last_line_n;
 } program_result;
 
-/* Resolves an executable, searching $PATH if the name has no slash. Returns 0 or an errno. */
-int program_find(const char *name, char *path, size_t size);
 /* Runs the program with `input` as its standard input and waits for it to exit. */
 void program_run(jobq_job *job, const char *path, char *const *args, char *const *env,
                  const char *input, size_t n, program_result *result);
-/* Call at the start of main. The worker starts each job's program through "jobqueue --exec-child",
- * a wrapper that makes the program die when the worker dies. If this process is that wrapper, the
- * function executes the program, and returns an exit code only if that fails. In any other process
- * it returns -1. */
-int program_run_wrapper(int argc, char **argv);
 /* The worker's interrupt hook, which wakes program_run. Async-signal-safe. */
 void program_interrupt(void *user_data);
 
