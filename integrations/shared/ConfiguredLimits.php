@@ -9,7 +9,7 @@ use JobQueue\Queue;
 use JobQueue\StoreException;
 
 /**
- * Removes the concurrency and rate limits that have been deleted from a framework's configuration.
+ * Checks the concurrency and rate limits in a framework's configuration, and removes those that it no longer lists.
  *
  * A worker stores each configured limit with a note that says where it comes from. The note tells it from the limits
  * that operators or application code have set, which are never removed here.
@@ -18,6 +18,23 @@ use JobQueue\StoreException;
  */
 final class ConfiguredLimits
 {
+    /**
+     * Rejects a job name such as "SendMail" for App\Jobs\SendMail, because its limit would apply to no job.
+     *
+     * @param string $prefix the adapter's prefix of job names. The store ignores it in a limit, so it can mark a name
+     *     that is deliberately not that of a class.
+     * @throws \ValueError
+     */
+    public static function checkName(?string $name, string $prefix): void
+    {
+        if ($name !== null && preg_match('/^\w+$/', $name) && !class_exists($name)) {
+            throw new \ValueError(
+                "the name \"$name\" is not a class; add its namespace, " .
+                    "or write \"$prefix$name\" if the jobs have exactly this name",
+            );
+        }
+    }
+
     /**
      * Call it only for a queue that the worker serves. Other queues may belong to another application.
      *

@@ -28,6 +28,7 @@ final class Limits
             $options = Arr::whereNotNull(array_diff_key($limit, $selection));
             try {
                 if ($options) {
+                    ConfiguredLimits::checkName($limit['name'] ?? null, Queue::PREFIX);
                     $store->limit(...$selection + $options + ['note' => self::LIMIT_NOTE]);
                 } else {
                     $store->removeLimit(...$selection);

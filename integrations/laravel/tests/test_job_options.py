@@ -187,7 +187,8 @@ def test_limits_of_the_configuration_apply(make_app, worker):
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_a_limit_that_leaves_the_configuration_is_removed(make_app, worker):
     with make_app(worker) as app:
-        limits = [{"queue": app.queue, "name": name, "rate": 1} for name in ("Kept", "Removed")]
+        names = "laravel:Kept", "laravel:Removed"
+        limits = [{"queue": app.queue, "name": name, "rate": 1} for name in names]
         store = "Queue::connection()->native()"
         app.php(f"{store}->limit('{app.queue}', name: 'Manual', rate: 1);")
         for configured in limits, limits[:1]:

@@ -101,6 +101,7 @@ final class Limits
             try {
                 $transport = $this->transports->get($limit['transport']);
                 unset($limit['transport']);
+                ConfiguredLimits::checkName($limit['name'] ?? null, Transport::PREFIX);
                 $transport->store->limit($transport->queue, ...$limit + ['note' => self::NOTE]);
             } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");

@@ -259,6 +259,7 @@ def test_without_a_role_the_dashboard_is_open_only_in_development(site, environm
         ("pools: {a: {transports: [nope]}}", 'jobqueue.pools.a: The transport "nope" does not'),
         ("pools: {a: {transports: [async], processes: 5000}}", 'pool "a": option "processes"'),
         ("limits: [{transport: async, per: 60}]", "jobqueue.limits.0: "),
+        ("limits: [{transport: async, name: Mail, rate: 1}]", 'name "Mail" is not a class'),
     ],
 )
 def test_bad_configuration_is_explained(site, config, error):

@@ -6,7 +6,7 @@ operators or application code have set, which are never removed here.
 """
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from ..queue import Queue
@@ -24,6 +24,16 @@ def store_limits(queue: Queue, limits: Any) -> None:
             note = f"{_NOTE}: {limit['note']}" if limit.get("note") else _NOTE
             arguments: dict[str, Any] = {**limit, "note": note}
             queue.limit(**arguments)
+
+
+def reject_short_names(limits: Any, task_names: Collection[str]) -> None:
+    """Rejects a name such as "charge" for shop.tasks.charge, whose limit would apply to no job."""
+    full_names = {name.rpartition(".")[2]: name for name in sorted(task_names)}
+    for index, limit in enumerate(limits):
+        with setting("LIMITS", index):
+            name = limit.get("name") if isinstance(limit, dict) else None
+            if name in full_names and name not in task_names:
+                raise ValueError(f'there is no task "{name}"; write "{full_names[name]}"')
 
 
 def remove_unlisted_limits(queue: Queue, limits: Any, served: Iterable[str]) -> None:

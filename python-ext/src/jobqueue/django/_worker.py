@@ -25,7 +25,7 @@ from ..records import Event
 from ..tasks import Task
 from ..worker import Worker
 from ._discovery import declared, discover
-from ._limits import remove_unlisted_limits, store_limits
+from ._limits import reject_short_names, remove_unlisted_limits, store_limits
 from ._settings import setting
 from ._task_options import TaskOptions
 from ._task_runner import TaskRunner, report_success
@@ -65,6 +65,7 @@ class DjangoWorker(Worker):
 
         self._limits = backend.options.get("LIMITS", ())
         _validate_limits(self._limits)
+        reject_short_names(self._limits, {*declared, *(task.name for task in native_tasks)})
 
         overrides = backend.options.get("TASK_OPTIONS", {})
         _validate_task_options(overrides, native_tasks)
