@@ -152,15 +152,6 @@ static int add_activity(void *store, const jobq_activity *entries, size_t n)
                : finish_call(&injected, real_driver->add_activity(store, entries, n));
 }
 
-static int capacity(void *store, jobq_capacity_params *params)
-{
-    const fault injected = next_fault(SCRIPTED_CAPACITY);
-
-    return injected.timing == SCRIPTED_BEFORE
-               ? inject_error(injected.code)
-               : finish_call(&injected, real_driver->capacity(store, params));
-}
-
 static int attachments(void *store, jobq_attachments *a)
 {
     const fault injected = next_fault(SCRIPTED_ATTACHMENTS);
@@ -181,7 +172,6 @@ void scripted_install(jobq_queue *queue)
     scripted.wait = wait_for_jobs;
     scripted.maintain = maintain;
     scripted.add_activity = add_activity;
-    scripted.capacity = capacity;
     scripted.attachments = attachments;
     memset(faults, 0, sizeof(faults));
     memset(second_faults, 0, sizeof(second_faults));
