@@ -185,6 +185,15 @@ def test_unsupported_value_is_reported_with_its_path(
     assert queue.queues() == [] or queue.stats("default").backlog == 0
 
 
+def test_key_whose_enum_value_is_another_enum(queue: Queue) -> None:
+    class Theme(Enum):
+        ALARM = Colour.RED
+
+    queue.push("nested", {Theme.ALARM: 1})
+    job = queue.reserve()
+    assert job is not None and job.payload == {Colour.RED.value: 1}
+
+
 def test_exception_from_a_property_propagates(queue: Queue) -> None:
     class Broken(Enum):
         A = 1
