@@ -24,17 +24,17 @@ static inline bool jobq__redis_is_delayed(const jobq_push *item)
     return item->at_ms > 0 || item->delay_ms > 0;
 }
 
-static inline bool jobq__redis_belong_in_same_call(const rds_store *store, const jobq_push *a,
+static inline bool jobq__redis_belong_in_same_call(const rds_store *self, const jobq_push *a,
                                                    const jobq_push *b)
 {
-    return !store->cluster || jobq__slice_equal(a->queue, b->queue);
+    return !self->cluster || jobq__slice_equal(a->queue, b->queue);
 }
 
 /* Adds the encoded job as an argument of the current command. */
-static inline void jobq__redis_add_job(rds_store *store, const jobq_push *item)
+static inline void jobq__redis_add_job(rds_store *self, const jobq_push *item)
 {
-    jobq__redis_write_job(jobq__redis_scratch(store), item);
-    jobq__redis_add_buf(&store->conn, &store->scratch);
+    jobq__redis_write_job(jobq__redis_scratch(self), item);
+    jobq__redis_add_buf(&self->conn, &self->scratch);
 }
 
 /* Adds the script arguments for one job to push (scripts/includes/push_item.lua).
