@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "driver/redis/redis.h"
+#include "driver/store.h"
 #include "harness/cluster.h"
 #include "harness/proxy.h"
 #include "harness/stores.h"
@@ -700,6 +701,24 @@ static void test_wait_replicas_uses_the_queues_master(void **state)
     jobq__store_free(other);
 }
 
+static void test_wait_replicas_follows_a_moving_slot(void **state)
+{
+    const int slot = slot_of("q");
+    const size_t from = owner_of("q"), to = (from + 1) % CLUSTER_MASTERS;
+    bool has_waited_on_target;
+
+    (void)state;
+    cluster_command(&redis, to, "config resetstat");
+    cluster_begin_migration(&redis, slot, from, to);
+    assert_ok(jobq__redis_begin_operation(store->handle));
+    assert_ok(jobq__redis_wait_for_replicas(store->handle, TEXT("q"), 1000));
+    has_waited_on_target = strstr(cluster_command(&redis, to, "info commandstats"), "cmdstat_wait");
+    while (cluster_migrate_keys(&redis, slot, from, to, 100) > 0)
+        ;
+    cluster_finish_migration(&redis, slot, to);
+    assert_true(has_waited_on_target);
+}
+
 /* rule V4: a failover could undo the round that wrote a message. The repeated round would use its
  * number for other events, which the destination would ignore if it had received the first. */
 static void test_unreplicated_message_is_not_delivered(void **state)
@@ -769,6 +788,7 @@ int main(void)
         cmocka_unit_test(test_wait_across_nodes),
         cmocka_unit_test(test_moving_slot_loses_no_job),
         cmocka_unit_test(test_moving_slot_wakes),
+        cmocka_unit_test(test_wait_replicas_follows_a_moving_slot),
         cmocka_unit_test(test_driver_recovers_when_a_master_returns),
         cmocka_unit_test(test_configuration_errors),
         cmocka_unit_test(test_connections_use_tls),

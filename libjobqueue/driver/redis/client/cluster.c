@@ -592,13 +592,21 @@ static size_t collect_replies(rds_store *store, pending_command *pending, size_t
                               rds_reply **replies)
 {
     size_t retry_count = 0;
+    bool resends_previous = false;
 
     for (size_t i = 0; i < n; i++) {
         pending_command entry = pending[i];
+        rds_reply *reply = entry.node->replies[entry.reply_index];
+        /* While a slot moves, a write may be on either node, so WAIT must succeed on both. */
+        const bool must_wait_again = resends_previous &&
+                                     is_wait(encoded_command(&store->conn, entry.command_index)) &&
+                                     reply->integer >= store->wait_replicas;
+        const bool resends = prepare_retry(store, &entry, reply) || must_wait_again;
 
-        replies[entry.command_index] = entry.node->replies[entry.reply_index];
-        if (prepare_retry(store, &entry, replies[entry.command_index]))
+        replies[entry.command_index] = reply;
+        if (resends)
             pending[retry_count++] = entry;
+        resends_previous = resends;
     }
     return retry_count;
 }
