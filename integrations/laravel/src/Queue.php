@@ -150,6 +150,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)
         ) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
+            $this->registerEraser($this->native);
             $this->emulatesDatabase = true;
             $this->tracedQueue = null;
             $this->limitsStored = false;
