@@ -92,7 +92,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     classes/worker_handlers.c \
-    codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
+    codec/fields.c codec/lists.c codec/name_case.c codec/result.c \
+    codec/statement.c codec/value_read.c codec/value_write.c \
     steps/child_results.c steps/children.c steps/failure.c steps/preconditions.c steps/replay.c \
     steps/suspend.c steps/undo.c steps/value.c steps/wait.c \
     worker/arguments.c worker/attempt.c worker/callback.c worker/events.c worker/failure_hook.c \

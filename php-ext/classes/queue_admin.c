@@ -72,6 +72,13 @@ static void set_wait_timeout_message(const char *id, double timeout)
     zend_string_release(message);
 }
 
+static double monotonic_seconds(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
 /* Repeats the library's wait operation with a short timeout, and runs PHP's signal handlers between
  * the calls. With a single long call, a signal that arrived just before the call would not be
  * handled until the wait was over. Stops if a handler throws. */
@@ -79,10 +86,10 @@ static void wait_in_intervals(php_jobq_admin_call *call, int64_t timeout_ms,
                               zend_execute_data *execute_data, zval *return_value)
 {
     const double timeout = (double)timeout_ms / 1000.0;
-    const double deadline = php_jobq_now() + timeout;
+    const double deadline = monotonic_seconds() + timeout;
     while (!EG(exception)) {
         jobq_document *document;
-        const double remaining = deadline - php_jobq_now();
+        const double remaining = deadline - monotonic_seconds();
         call->arguments[WAIT_TIMEOUT].integer =
             remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, WAIT_INTERVAL_MS);
         const int rc = jobq_operation_run(call->operation, call->queue, call->arguments, &document);

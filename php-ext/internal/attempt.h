@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * An attempt is one execution of a job, from finding its handler to settling it, that is, storing
+ * its outcome. The failure hook (such as failed()) of a dead job runs as an attempt too.
+ *
+ * User code runs in protected calls, which catch exit() and fatal errors (callback.h).
+ */
+#ifndef PHP_JOBQ_INTERNAL_ATTEMPT_H
+#define PHP_JOBQ_INTERNAL_ATTEMPT_H
+
+#include "internal/callback.h"
+#include "internal/module.h"
+
+struct php_jobq_attempt {
+    php_jobq_worker *worker;
+    jobq_job *job;
+    zval object; /* the Job */
+    zval payload;
+
+    /* Preparing the call of the handler. */
+    zval given_handler; /* as registered or from the resolver: callable, object, or class name */
+    zval handler;       /* the callable built from `given_handler` */
+    zend_class_entry *job_class; /* the #[AsJob] class to build from the payload, or NULL */
+    int decode_rc;               /* return code of php_jobq_decode() */
+    bool has_handler;            /* a handler was found and may run now */
+    bool payload_mismatch;       /* the payload does not fit the job class's constructor */
+
+    /* How the attempt has ended. */
+    bool settled;              /* the outcome is final, and interrupts are ignored */
+    int interrupt;             /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
+    bool exited;               /* user code called exit() */
+    bool has_explicit_outcome; /* release(), fail() or delete() set the outcome */
+    jobq_outcome outcome;
+    int64_t delay_ms; /* before the job runs again, or PHP_JOBQ_NO_DELAY */
+    zval exception;   /* thrown by the handler; passed to listeners */
+
+    /* What to restore afterwards. */
+    int output_level;        /* ob_get_level() before the job */
+    zend_long time_limit;    /* max_execution_time before the job */
+    php_jobq_attempt *outer; /* the previous value of JQG(attempt) */
+};
+
+/* Runs one attempt of a job and settles it. */
+php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
+
+/* Fires job.failed and runs the failure hook of a dead job. */
+php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
+/* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
+void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
+/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it.
+ * `attempt` is NULL outside a worker. */
+bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown);
+
+/* The stages that a job and a failure hook have in common. */
+
+/* Initializes an attempt. */
+void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
+/* Calls php_jobq_handler_find() as a protected call, and pings the connections of
+ * Worker::addConnection(). Returns whether a handler may run. */
+bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
+/* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
+bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
+/* Runs `body` as a protected call and applies its status as above. */
+bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
+/* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
+ * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
+ * suspension overrides every other outcome. */
+void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
+/* Frees the attempt's values and settles the job. */
+php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
+
+#endif

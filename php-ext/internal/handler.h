@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds a job's handler and calls it through the middleware. These functions keep their results in
+ * the attempt, the state of one execution of the job. The resolver is the application's container
+ * or callable that supplies handlers and services by name.
+ *
+ * A function that returns FAILURE has thrown a PHP exception.
+ */
+#ifndef PHP_JOBQ_INTERNAL_HANDLER_H
+#define PHP_JOBQ_INTERNAL_HANDLER_H
+
+#include "internal/attempt.h"
+
+/* Sets `out` to the service `id` from the worker's resolver, or to null. With `required`, a
+ * container's has() is not asked first, so that get() can autowire the service or explain why it is
+ * missing. */
+zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
+                                     zval *out);
+/* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
+ * May throw. */
+void php_jobq_handler_find(void *attempt);
+/* Builds `handler` from `given_handler`, and instantiates a class if necessary. */
+zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
+/* Calls the handler through the middleware chain and records its result. */
+void php_jobq_handler_run(php_jobq_attempt *attempt);
+/* Calls the middleware at `position`, or the handler after the last middleware. */
+zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                                    zval *result);
+/* The closure given to a middleware as its $next. */
+void php_jobq_next_make(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload);
+/* Returns what that $next last returned, or null. The value is borrowed. */
+zval *php_jobq_next_result(zval *closure);
+
+/* Returns the first #[AsJob] class among the parameters of the function (may be NULL), or NULL. */
+zend_class_entry *php_jobq_job_class_parameter(const zend_function *function);
+/* Calls a handler or failure hook. `standard` has the two arguments that each one is offered, such
+ * as the Job and its payload. Other parameters get a service from the resolver or, if their type is
+ * a job class, an object built from `payload`. `result` may be NULL. */
+zend_result php_jobq_call_with_services(php_jobq_attempt *attempt, zval *callable, zval *standard,
+                                        zval *payload, zval *result);
+
+#endif

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts PHP exceptions and stack traces to the text that is stored with a failed job, and back
+ * (worker/job_error.c and trace.c).
+ */
+#ifndef PHP_JOBQ_INTERNAL_JOB_ERROR_H
+#define PHP_JOBQ_INTERNAL_JOB_ERROR_H
+
+#include "internal/base.h"
+
+/* An exception as it is stored. For a StepFailed, this describes the original exception. */
+typedef struct {
+    zend_string *class_name, *message, *location, *trace;
+} php_jobq_error_text;
+php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job /* or NULL */);
+void php_jobq_error_text_free(php_jobq_error_text *text);
+/* Set the job's last error. They run no user code. */
+void php_jobq_set_job_exception(jobq_job *job, zend_object *exception);
+void php_jobq_set_job_error(jobq_job *job, const char *class_name, const char *message, size_t n);
+void php_jobq_set_job_payload_error(jobq_job *job); /* from the library's last error */
+
+void php_jobq_trace_write(jobq_trace *out); /* the library's `trace` hook */
+/* An error observer. It records the trace of a job's fatal error, before PHP unwinds the stack. */
+void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message);
+/* Sets the exception's file, line and trace from stored text. Both strings may be NULL. */
+void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace);
+
+#endif

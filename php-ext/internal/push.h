@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts the arguments of push() and similar methods to messages, and fires job.pushed. A message
+ * is a job that is about to be pushed. A flow is a chain, batch or graph of jobs, which are its
+ * members.
+ *
+ * A function that returns FAILURE has thrown a PHP exception.
+ */
+#ifndef PHP_JOBQ_INTERNAL_PUSH_H
+#define PHP_JOBQ_INTERNAL_PUSH_H
+
+#include "internal/queue.h"
+
+/* The positions in an item of pushMany(): [name or job object, payload, option => value, ...]. */
+enum { PHP_JOBQ_ITEM_JOB, PHP_JOBQ_ITEM_PAYLOAD };
+
+/* Fills a message from a name and payload, or from a job object. */
+zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload);
+/* Throws and returns false unless the item has a form that pushMany() accepts. */
+bool php_jobq_check_item(zval *item);
+/* Fills a message from such an item. */
+zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
+/* Sets a push option, including context and guard. */
+zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
+/* Fires the event job.pushed. `job` is the name or the job object that was pushed. */
+void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
+/* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
+ * last call. */
+void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
+
+/* Converts a string or int to the key of a flow's member, which the caller must release. */
+zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);
+/* Returns a NULL-terminated array with a message for each item, or NULL after throwing. */
+jobq_message **php_jobq_messages_new(HashTable *items);
+void php_jobq_messages_free(jobq_message **messages);
+
+#endif
