@@ -96,9 +96,11 @@ if test "$PHP_JOBQUEUE" != "no"; then
     codec/statement.c codec/value_read.c codec/value_write.c \
     steps/child_results.c steps/children.c steps/failure.c steps/preconditions.c steps/replay.c \
     steps/suspend.c steps/undo.c steps/value.c steps/wait.c \
-    worker/arguments.c worker/attempt.c worker/callback.c worker/events.c worker/failure_hook.c \
-    worker/handler.c worker/job_error.c worker/opcache.c worker/output.c worker/process.c \
-    worker/reload.c worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
+    worker/arguments.c worker/attempt.c worker/callback.c worker/child.c worker/cleanups.c \
+    worker/db_client.c worker/events.c worker/failure_hook.c worker/handler.c worker/hooks.c \
+    worker/interrupt.c worker/job_error.c worker/lifecycle_events.c worker/loop.c worker/opcache.c \
+    worker/outcome.c worker/output.c worker/process.c worker/reload.c worker/resolver.c \
+    worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then

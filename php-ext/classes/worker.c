@@ -2,7 +2,7 @@
  *
  * The class Worker, whose methods stubs/worker.stub.php documents. Most of them check their
  * arguments and pass them to the library's worker. handle() and register() are in
- * worker_handlers.c, and the job loop is in worker/run.c.
+ * worker_handlers.c, and the job loop is in worker/loop.c.
  */
 #include "php_jobqueue.h"
 

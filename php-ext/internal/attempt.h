@@ -45,6 +45,8 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
+/* Calls and removes the callbacks of Job::defer() in the list `cleanups`. */
+void php_jobq_cleanups_run(php_jobq_attempt *attempt, zval *cleanups);
 /* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
 /* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it.

@@ -19,6 +19,8 @@ zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, b
 /* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
  * May throw. */
 void php_jobq_handler_find(void *attempt);
+/* The same for a job without a registered handler. */
+void php_jobq_resolve_handler(php_jobq_attempt *attempt);
 /* Builds `handler` from `given_handler`, and instantiates a class if necessary. */
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */

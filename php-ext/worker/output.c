@@ -95,7 +95,7 @@ static void call_output(void *argument)
 
 /* Passes one log line to the callable. An exception or exit() in it does not stop the worker. A
  * fatal error does, but PHP's longjmp must not cross the library's frames. So this only sets
- * `output_fatal`, and run.c ends the process after the library has returned. */
+ * `output_fatal`, and the worker ends the process after the library has returned. */
 static void deliver_line(void *user_data, const char *data, size_t n)
 {
     php_jobq_worker *worker = user_data;
