@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The C struct behind jobqueue.Job, a job that has been reserved to run. job.c defines the type,
- * and job_methods.c and steps.c its methods. To settle a job is to record its outcome in the store.
+ * and job_methods.c lists its methods. To settle a job is to record its outcome in the store.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H

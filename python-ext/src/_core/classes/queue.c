@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue type and its lock. Most methods are in the other files of this directory.
- * jobqueue/_admin.py adds the administrative methods, and jobqueue/queue.py listeners and asyncio.
+ * The Queue type: its creation, destruction and method table. Most methods are in the other files
+ * of this directory. jobqueue/_admin.py adds the administrative methods, and jobqueue/queue.py
+ * listeners and asyncio.
  *
- * The handle (jobq_queue) is the library's connection to the store. It is not thread-safe, so each
- * call holds the lock. A lock remembers jobq_fork_generation(), a number that changes with each
- * fork, to notice that it was inherited from another process.
- *
- * A Queue that has a `parent` is a view, which Queue.using() creates to push through the
- * application's database connection. It shares its parent's lock.
+ * A Queue wraps a handle (jobq_queue), the library's connection to the store. A Queue that has a
+ * `parent` is a view, which Queue.using() creates to push through the application's database
+ * connection.
  */
 #include "classes/queue.h"
 #include "classes/queue_doc.h"
@@ -16,126 +14,6 @@
 #include "classes/steps.h"
 
 #include <jobqueue/sys/view.h>
-
-/* ---- locking --------------------------------------------------------------------------------- */
-
-bool core_queue_check_initialized(core_queue *self)
-{
-    if (!self->queue) {
-        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was not called");
-        return false;
-    }
-    return true;
-}
-
-/* Creates a new lock. An inherited one may be held by a thread that did not survive the fork. */
-static bool recreate_lock(core_lock *self)
-{
-    self->mutex = PyThread_allocate_lock();
-    self->fork_generation = jobq_fork_generation();
-    self->owner = 0;
-    self->depth = 0;
-    self->idle_worker = NULL;
-    if (!self->mutex) {
-        PyErr_NoMemory();
-    }
-    return self->mutex != NULL;
-}
-
-static void set_lock_owner(core_lock *self)
-{
-    self->owner = PyThread_get_thread_ident();
-    self->depth = 1;
-}
-
-bool core_lock_acquire(core_lock *self)
-{
-    const bool is_usable = self->mutex && self->fork_generation == jobq_fork_generation();
-    if (!is_usable && !recreate_lock(self)) {
-        return false;
-    }
-    if (self->owner == PyThread_get_thread_ident()) {
-        self->depth++;
-        return true;
-    }
-    if (!PyThread_acquire_lock(self->mutex, NOWAIT_LOCK)) {
-        WITHOUT_GIL(PyThread_acquire_lock(self->mutex, WAIT_LOCK));
-    }
-    set_lock_owner(self);
-    return true;
-}
-
-/* Does nothing in a child that was forked while the lock was held. */
-void core_lock_release(core_lock *self)
-{
-    if (self->fork_generation != jobq_fork_generation() ||
-        self->owner != PyThread_get_thread_ident()) {
-        return;
-    }
-    self->depth--;
-    if (self->depth > 0) {
-        return;
-    }
-    if (self->idle_worker) {
-        jobq_worker_wake(self->idle_worker);
-    }
-    self->owner = 0;
-    PyThread_release_lock(self->mutex);
-}
-
-bool core_queue_lock(core_queue *self)
-{
-    self = self->parent ? self->parent : self;
-    return core_queue_check_initialized(self) && core_lock_acquire(&self->lock);
-}
-
-void core_queue_unlock(core_queue *self)
-{
-    core_lock_release(self->parent ? &self->parent->lock : &self->lock);
-}
-
-/* Lets other threads use the Queue while a worker in this process waits for jobs. They may push a
- * job, so core_lock_release() wakes `idle_worker`. core_queue_relock() ends this state. */
-void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker)
-{
-    self->lock.idle_worker = idle_worker;
-    self->lock.owner = 0;
-    PyThread_release_lock(self->lock.mutex);
-}
-
-void core_queue_relock(core_queue *self)
-{
-    PyThread_acquire_lock(self->lock.mutex, WAIT_LOCK);
-    set_lock_owner(&self->lock);
-    self->lock.idle_worker = NULL;
-}
-
-/* Empties the module's list of Queues before the module is freed, so that a Queue that is freed
- * later does not touch the list. */
-void core_queues_detach(core_state *state)
-{
-    for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        queue->link = NULL;
-    }
-    state->queues = NULL;
-}
-
-/* Closes the connections of all Queues before a worker forks. It skips a Queue that another thread
- * is using, because that thread may be waiting for a job indefinitely. Leaving it connected is
- * safe: a child opens its own connection instead of using the inherited one. */
-void core_queues_disconnect(core_state *state)
-{
-    for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        const bool has_connection = queue->queue && !queue->parent &&
-                                    strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
-        if (has_connection && PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
-            jobq_queue_disconnect(queue->queue);
-            PyThread_release_lock(queue->lock.mutex);
-        }
-    }
-}
-
-/* ---- the object ------------------------------------------------------------------------------ */
 
 static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
                            PyObject *Py_UNUSED(kwargs))
@@ -147,7 +25,7 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
     }
 
     self->state = core_state_of_type(type);
-    if (!self->state || !recreate_lock(&self->lock)) {
+    if (!self->state || !core_lock_init(&self->lock)) {
         Py_DECREF(self);
         return NULL;
     }
@@ -235,13 +113,36 @@ static void queue_dealloc(core_queue *self)
     Py_DECREF(type);
 }
 
+/* Empties the module's list of Queues before the module is freed, so that a Queue that is freed
+ * later does not touch the list. */
+void core_queues_detach(core_state *state)
+{
+    for (core_queue *queue = state->queues; queue; queue = queue->next) {
+        queue->link = NULL;
+    }
+    state->queues = NULL;
+}
+
+/* Closes the connections of all Queues before a worker forks. It skips a Queue that another thread
+ * is using, because that thread may be waiting for a job indefinitely. Leaving it connected is
+ * safe: a child opens its own connection instead of using the inherited one. */
+void core_queues_disconnect(core_state *state)
+{
+    for (core_queue *queue = state->queues; queue; queue = queue->next) {
+        const bool has_connection = queue->queue && !queue->parent &&
+                                    strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
+        if (has_connection && PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
+            jobq_queue_disconnect(queue->queue);
+            PyThread_release_lock(queue->lock.mutex);
+        }
+    }
+}
+
 static PyObject *queue_repr(core_queue *self)
 {
     return PyUnicode_FromFormat("<Queue %s>",
                                 self->queue ? jobq_queue_dsn(self->queue) : "uninitialized");
 }
-
-/* ---- other methods --------------------------------------------------------------------------- */
 
 static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
 {
@@ -312,8 +213,6 @@ static PyObject *queue_counters(core_queue *self, PyObject *Py_UNUSED(args))
     return core_queue_check_initialized(self) ? core_counters_make(counter_entry, self->queue)
                                               : NULL;
 }
-
-/* ---- the type -------------------------------------------------------------------------------- */
 
 /* Implements the string attributes. `closure` is the library's getter, from the last column of the
  * table below. */

@@ -25,6 +25,7 @@ typedef struct {
     jobq_worker *idle_worker;    /* woken on release, or NULL; see core_queue_unlock_idle */
 } core_lock;
 
+bool core_lock_init(core_lock *self); /* optional: the first acquisition also does this */
 bool core_lock_acquire(core_lock *self);
 void core_lock_release(core_lock *self);
 
@@ -52,7 +53,15 @@ struct core_queue {
 };
 
 /* Raises and returns false if the constructor was not called. */
-bool core_queue_check_initialized(core_queue *self);
+static inline bool core_queue_check_initialized(core_queue *self)
+{
+    if (!self->queue) {
+        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was not called");
+        return false;
+    }
+    return true;
+}
+
 /* Like core_queue_check_initialized(), but also keeps a test that uses JobTester from pushing to a
  * real store. */
 bool core_queue_check_may_push(core_queue *self);

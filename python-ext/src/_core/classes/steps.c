@@ -1,119 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The library calls behind jobqueue/steps.py, as private methods of Job, and Queue.signal().
+ * The private methods of Job behind job.step(). A step is a named part of a handler whose outcome
+ * is stored, so that a later run of the job does not repeat it.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step. For job.step("charge", f), steps.py
- * calls _step_begin(), runs f only if the state is "running", and then calls _step_done() or
- * _step_failed(). jobqueue/steps.h documents the library function behind each method.
+ * For job.step("charge", f), jobqueue/steps.py calls _step_begin(), and runs f only if the step's
+ * state is "running". It then calls _step_done() or _step_failed() with the step's handle, a number
+ * that _step_begin() has returned.
  *
- * Most methods return the step as a tuple: (state name, handle, has a value, value, error class,
- * error message, error location, error trace, child id, idempotency key, has a result, result). The
- * handle identifies a running step in later calls. The value is the step's outcome or its last
- * checkpoint. The result is set only for an undo, and is what the step's function had returned.
- *
- * Other steps sleep, wait for a signal (a named value that is sent to the job), or call child jobs.
- * They suspend the job: its run ends, and a later run continues it.
+ * STEP_CALL(self, step, result, call) makes the library call with the job locked, and sets `result`
+ * to `step` as a Python tuple.
  */
-#include "classes/steps.h"
-
+#include "classes/step_call.h"
 #include "codec/codec.h"
 
-#include <string.h>
-
-static PyObject *decode_or_none(core_state *state, jobq_step_value value)
-{
-    return value.body ? core_decode(state, value.format, value.body, value.n, NULL)
-                      : Py_NewRef(Py_None);
-}
-
-static jobq_step_value borrow_step_value(PyObject *bytes)
-{
-    return (jobq_step_value){PyBytes_AsString(bytes), (size_t)PyBytes_Size(bytes),
-                             JOBQ_FORMAT_MSGPACK};
-}
-
-/* Returns the tuple that the header describes. Only a function or an undo that is about to run gets
- * an idempotency key. */
-static PyObject *make_step_tuple(core_job *self, const jobq_step *step)
-{
-    char key[JOBQ_STEP_KEY_SIZE] = "";
-    const bool is_about_to_run = step->state == JOBQ_STEP_RUNNING || step->state == JOBQ_STEP_UNDO;
-    if (is_about_to_run && !step->child_id &&
-        !core_check(self->state, jobq_job_step_key(self->job, step, key))) {
-        return NULL;
-    }
-
-    PyObject *value = decode_or_none(self->state, step->value);
-    PyObject *result = value ? decode_or_none(self->state, step->result) : NULL;
-    if (!result) {
-        Py_XDECREF(value);
-        return NULL;
-    }
-
-    return Py_BuildValue("(snONNNNNNsON)", jobq_step_state_name(step->state),
-                         (Py_ssize_t)step->handle, step->value.body ? Py_True : Py_False, value,
-                         core_str_or_none(step->error_class), core_str_or_none(step->error_message),
-                         core_str_or_none(step->error_where), core_str_or_none(step->error_trace),
-                         core_str_or_none(step->child_id), key,
-                         step->result.body ? Py_True : Py_False, result);
-}
-
-/* ---- in a handler ---------------------------------------------------------------------------- */
-
-/* Takes the job's lock. That serializes the steps of a job, and keeps the worker from ending the
- * job while another thread reads a step. Returns false after raising. */
-static bool lock_job(core_job *self)
-{
-    if (self->kind == CORE_JOB_EVENT) {
-        PyErr_Format(PyExc_RuntimeError, "the job of an event is read-only and cannot run steps");
-        return false;
-    }
-    self->used_store = true;
-    if (!core_lock_acquire(self->lock)) {
-        return false;
-    }
-    if (!core_job_check_not_ended(self)) {
-        core_lock_release(self->lock);
-        return false;
-    }
-    return true;
-}
-
-/* The same, but also fails after release(), fail() or delete(). */
-static bool lock_job_for_step(core_job *self)
-{
-    if (!lock_job(self)) {
-        return false;
-    }
-    if (self->outcome) {
-        PyErr_Format(
-            PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
-            jobq_outcome_name((jobq_outcome)PyLong_AsLong(PyTuple_GetItem(self->outcome, 0))));
-        core_lock_release(self->lock);
-        return false;
-    }
-    return true;
-}
-
-/* Runs `call`, a library call that fills `step`, with the job locked. Sets `result` to the step's
- * tuple, or leaves it NULL after raising. The Job's counters are copied again, because storing a
- * step resets some of them. */
-#define STEP_CALL(job, step, result, call)              \
-    do {                                                \
-        int rc_;                                        \
-        if (lock_job_for_step(job)) {                   \
-            WITHOUT_GIL(rc_ = (call));                  \
-            if (core_check((job)->state, rc_)) {        \
-                result = make_step_tuple(job, &(step)); \
-            }                                           \
-            core_job_copy_numbers(job);                 \
-            core_lock_release((job)->lock);             \
-        }                                               \
-    } while (0)
-
 /* _step_begin(name, options, undoable) begins a step, or returns its stored outcome. `undoable` is
- * truthy if the step has an undo. */
+ * truthy if the step has an undo, a function that reverses it. */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -149,7 +50,7 @@ static PyObject *store_value(core_job *self, PyObject *args, const char *name_in
         return NULL;
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
-    const jobq_step_value value = borrow_step_value(bytes);
+    const jobq_step_value value = core_step_borrow_value(bytes);
     STEP_CALL(self, step, result, store(self->job, &step, value));
     Py_DECREF(bytes);
     return result;
@@ -201,7 +102,7 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
-    failure.code = borrow_step_value(bytes);
+    failure.code = core_step_borrow_value(bytes);
     failure.is_final = is_final;
     failure.options = conf;
     if (conf) {
@@ -216,7 +117,7 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
  * caught the failures of these steps. */
 PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
 {
-    if (!lock_job(self)) {
+    if (!core_job_lock(self)) {
         return NULL;
     }
     jobq_job_steps_set_concurrent(self->job);
@@ -226,211 +127,4 @@ PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
     }
     core_lock_release(self->lock);
     return core_none_or_raise(self->state, 0);
-}
-
-/* _reject_wait(name) raises the error for two sleeps, waits or calls at the same time. */
-PyObject *core_job_reject_wait(core_job *self, PyObject *args)
-{
-    core_str_arg name = {.name = "name"};
-    jobq_step step = {0};
-    PyObject *result = NULL;
-    if (PyArg_ParseTuple(args, "O&", core_str_arg_read, &name)) {
-        STEP_CALL(self, step, result, jobq_job_reject_concurrent_wait(self->job, name.p));
-    }
-    return result;
-}
-
-/* _sleep(name, seconds) */
-PyObject *core_job_sleep(core_job *self, PyObject *args)
-{
-    core_str_arg name = {.name = "name"};
-    jobq_step step = {0};
-    PyObject *seconds, *result = NULL;
-    int64_t ms;
-    if (PyArg_ParseTuple(args, "O&O", core_str_arg_read, &name, &seconds) &&
-        core_read_duration(seconds, "seconds", &ms)) {
-        STEP_CALL(self, step, result, jobq_job_sleep(self->job, name.p, ms, &step));
-    }
-    return result;
-}
-
-/* _wait_for(list of names, timeout or None) -> (step, index of the signal's name) */
-PyObject *core_job_wait_for(core_job *self, PyObject *args)
-{
-    core_names names = {0};
-    jobq_step step = {0};
-    PyObject *list, *timeout, *result = NULL;
-    int64_t ms = -1;
-    size_t index = 0;
-    if (PyArg_ParseTuple(args, "O!O", &PyList_Type, &list, &timeout) &&
-        (timeout == Py_None || core_read_duration(timeout, "timeout", &ms)) &&
-        core_strings_read(&names, Py_NewRef(list), "name")) {
-        STEP_CALL(self, step, result,
-                  jobq_job_wait_for_any(self->job, names.names, names.count, ms, &step, &index));
-    }
-    core_names_free(&names);
-    return result ? Py_BuildValue("(Nn)", result, (Py_ssize_t)index) : NULL;
-}
-
-/* Pushes the child jobs, unless an earlier run has done so. Returns (the call's step, a list with
- * the outcome of each child job as a step). The list is empty until they have all ended. */
-static PyObject *call_children(core_job *self, const char *name, const jobq_call *call,
-                               jobq_step *children)
-{
-    jobq_step step = {0};
-    int rc = 0;
-    if (!lock_job_for_step(self)) {
-        return NULL;
-    }
-
-    WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
-    core_job_copy_numbers(self);
-    PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
-    const bool has_outcomes = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
-    for (size_t i = 0; list && has_outcomes && i < call->count; i++) {
-        core_list_add(&list, make_step_tuple(self, &children[i]));
-    }
-
-    /* The call's own value and result would only repeat the children's results, so they are not
-     * decoded. In an undo, the value is a checkpoint and is needed. */
-    step.result = (jobq_step_value){0};
-    if (step.state != JOBQ_STEP_UNDO) {
-        step.value = (jobq_step_value){0};
-    }
-    PyObject *result = list ? Py_BuildValue("(NN)", make_step_tuple(self, &step), list) : NULL;
-    core_lock_release(self->lock);
-    return result;
-}
-
-/* _call(name, tuple of jobs, keys, timeout or None, options of the undo, undoable) runs child jobs,
- * and returns what call_children() does. `keys` are bytes that identify the jobs, to detect that a
- * later run passes others. The public methods call the timeout `within`. */
-PyObject *core_job_call(core_job *self, PyObject *args)
-{
-    core_str_arg name = {.name = "name"};
-    PyObject *items, *timeout, *options;
-    int has_undo;
-    const char *keys;
-    int64_t ms = -1;
-    if (!PyArg_ParseTuple(args, "O&O!yOO!p", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
-                          &timeout, &PyDict_Type, &options, &has_undo) ||
-        (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
-        return NULL;
-    }
-
-    const size_t n = (size_t)PyTuple_Size(items);
-    jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children));
-    if (!children) {
-        return PyErr_NoMemory();
-    }
-
-    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
-    jobq_message **messages = conf ? core_messages_new(self->state, items) : NULL;
-    const jobq_call call = {.messages = messages,
-                            .count = n,
-                            .keys = keys,
-                            .keys_size = strlen(keys),
-                            .timeout_ms = ms,
-                            .has_undo = has_undo,
-                            .undo_options = conf};
-    PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
-    core_messages_free(messages);
-    jobq_conf_free(conf);
-    PyMem_Free(children);
-    return result;
-}
-
-PyObject *core_job_is_suspended(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_suspended(self->job))
-                                          : NULL;
-}
-
-/* ---- undoing a job --------------------------------------------------------------------------- */
-
-/* _commit() marks a point of no return: the steps so far are never undone. */
-PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    jobq_step step = {0};
-    PyObject *result = NULL;
-    STEP_CALL(self, step, result, jobq_job_commit(self->job, &step));
-    return result;
-}
-
-/* _give_up() makes the pending undos run first if this attempt fails the job for good. */
-PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    if (!core_job_check_not_ended(self)) {
-        return NULL;
-    }
-    jobq_job_give_up(self->job);
-    Py_RETURN_NONE;
-}
-
-/* _suspend_to_undo(outcome) suspends a failing job so that its pending undos run. Returns whether
- * it has done so. */
-PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
-{
-    int outcome, rc;
-    if (!PyArg_ParseTuple(args, "i", &outcome) || !lock_job(self)) {
-        return NULL;
-    }
-    WITHOUT_GIL(rc = jobq_job_suspend_to_undo(self->job, (jobq_outcome)outcome));
-    core_lock_release(self->lock);
-    return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
-}
-
-PyObject *core_job_is_undoing(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    int rc;
-    if (!lock_job(self)) {
-        return NULL;
-    }
-    WITHOUT_GIL(rc = jobq_job_is_undoing(self->job));
-    core_lock_release(self->lock);
-    return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
-}
-
-/* _check_undos() is called after the handler has ended. If the job must now fail, for example
- * because its last undo has run, it returns (whether all undos ran, reason, error class, message,
- * trace). Otherwise it returns None. */
-PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    jobq_undo_end end;
-    int rc;
-    if (!lock_job(self)) {
-        return NULL;
-    }
-    WITHOUT_GIL(rc = jobq_job_check_undos(self->job, &end));
-    core_lock_release(self->lock);
-    if (rc <= 0) {
-        return core_none_or_raise(self->state, rc);
-    }
-    return Py_BuildValue("(OsNNN)", end.is_undone ? Py_True : Py_False, end.reason,
-                         core_str_or_none(end.error_class), core_str_or_none(end.message),
-                         core_str_or_none(end.trace));
-}
-
-/* ---- outside a handler ----------------------------------------------------------------------- */
-
-/* _signal(id, name, value, idempotency key or None) sends a signal to a job. Returns False if the
- * job has already ended. */
-PyObject *core_queue_signal(core_queue *self, PyObject *args)
-{
-    core_str_arg id = {.name = "id"}, name = {.name = "name"};
-    core_str_arg key = {.name = "key", .optional = true};
-    PyObject *object;
-    int rc = 0;
-    if (!PyArg_ParseTuple(args, "O&O&OO&", core_str_arg_read, &id, core_str_arg_read, &name,
-                          &object, core_str_arg_read, &key)) {
-        return NULL;
-    }
-    PyObject *bytes = core_encode_bytes(self->state, object, "value");
-    if (!bytes) {
-        return NULL;
-    }
-    const jobq_step_value value = borrow_step_value(bytes);
-    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key.p));
-    Py_DECREF(bytes);
-    return core_check(self->state, rc) ? PyBool_FromLong(rc != JOBQ_SIGNAL_JOB_ENDED) : NULL;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Declares the functions of steps.c for the method tables of Job and Queue. They implement durable
- * steps: parts of a handler whose outcomes are stored, so that a retry does not repeat them.
- * steps.c gives the Python signature of each.
+ * Declares the methods for durable steps: parts of a handler whose outcomes are stored, so that a
+ * retry does not repeat them. The definitions in steps.c, step_waits.c and step_undo.c give the
+ * Python signature of each.
  */
 #ifndef JOBQUEUE_PYTHON_STEPS_H
 #define JOBQUEUE_PYTHON_STEPS_H

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the files with the native methods of Job share: locking, and the declarations for the method
+ * table in job_methods.c.
+ *
+ * A handler may use its Job from several threads, but the library's connections are not
+ * thread-safe. Calls that may use a connection therefore hold the job's lock, which is recursive.
+ * Methods that query the store for a handler also set `used_store`. That makes the worker wait for
+ * the lock before it settles the job (stores its outcome), in case such a call is still running.
+ */
+#ifndef JOBQUEUE_PYTHON_JOB_METHODS_H
+#define JOBQUEUE_PYTHON_JOB_METHODS_H
+
+#include "classes/job.h"
+
+/* Takes the job's lock if `lock` is set, then checks that the job has not ended. On failure it
+ * raises and returns false, without the lock. */
+static inline bool core_job_begin_call(core_job *self, bool lock)
+{
+    if (lock && !core_lock_acquire(self->lock)) {
+        return false;
+    }
+    if (core_job_check_not_ended(self)) { /* it may have ended while we waited for the lock */
+        return true;
+    }
+    if (lock) {
+        core_lock_release(self->lock);
+    }
+    return false;
+}
+
+/* Runs `result = call` without the GIL (Python's global lock), and under the job's lock if
+ * `take_lock` is true. If the job has ended, it raises instead and leaves `result` unchanged. */
+#define JOB_CALL(job, take_lock, result, call)   \
+    do {                                         \
+        const bool locked_ = (take_lock);        \
+        if (core_job_begin_call(job, locked_)) { \
+            WITHOUT_GIL(result = (call));        \
+            if (locked_) {                       \
+                core_lock_release((job)->lock);  \
+            }                                    \
+        }                                        \
+    } while (0)
+
+#define CALL_LOCKED(job, result, call) JOB_CALL(job, true, result, call)
+
+/* For calls such as progress(). In a worker's child process they use no connection, and so need no
+ * lock. Elsewhere, as after Queue.reserve(), they use the Queue's connection (`needs_lock`). */
+#define CALL_LOCKED_UNLESS_CHILD(job, result, call) JOB_CALL(job, (job)->needs_lock, result, call)
+
+/* Raises and returns false if the job has ended, is the read-only job of an event, or came from
+ * Queue.reserve() and has been settled. */
+static inline bool core_job_require_active(core_job *self, const char *method)
+{
+    if (core_job_check_not_ended(self) && self->kind == CORE_JOB_EVENT) {
+        PyErr_Format(PyExc_RuntimeError, "%s(): the job of an event is read-only", method);
+    } else if (self->kind == CORE_JOB_RESERVED && self->outcome) {
+        PyErr_Format(PyExc_RuntimeError, "%s(): the job has ended", method);
+    }
+    return !PyErr_Occurred();
+}
+
+/* job_outcome.c */
+PyObject *core_job_set_result(core_job *self, PyObject *args);
+PyObject *core_job_set_outcome(core_job *self, PyObject *args);
+PyObject *core_job_set_error(core_job *self, PyObject *args);
+PyObject *core_job_resolve_outcome(core_job *self, PyObject *value);
+PyObject *core_job_done_statement(core_job *self, PyObject *args);
+
+/* job_lease.c */
+PyObject *core_job_extend(core_job *self, PyObject *args);
+PyObject *core_job_keep_alive(core_job *self, PyObject *args);
+PyObject *core_job_is_cancelled(core_job *self, PyObject *args);
+PyObject *core_job_is_stopping(core_job *self, PyObject *args);
+PyObject *core_job_raise_if_interrupted(core_job *self, PyObject *args);
+PyObject *core_job_set_cooperative(core_job *self, PyObject *args);
+
+/* job_flow.c */
+PyObject *core_job_result_of(core_job *self, PyObject *key_object);
+PyObject *core_job_add_members(core_job *self, PyObject *items);
+
+#endif
