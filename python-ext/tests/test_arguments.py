@@ -28,7 +28,8 @@ from uuid import UUID
 
 import pytest
 
-from jobqueue import Job, PayloadError, Queue, Task, Worker, _arguments, register_type, task
+from jobqueue import Job, PayloadError, Queue, Task, Worker, register_type, task
+from jobqueue._converters import builder
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -374,7 +375,7 @@ def test_unsupported_annotation(queue: Queue, annotation: Any, message: str) -> 
 
 
 def test_registered_type(queue: Queue, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_arguments, "_registered", {})
+    monkeypatch.setattr(builder, "_registered", {})
     register_type(PurePath, encode=str, decode=lambda cls, text: cls(text))
     handler, received = declaring(list[PurePosixPath | None])
     paths = [PurePosixPath("/a"), None]

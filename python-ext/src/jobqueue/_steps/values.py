@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from .._arguments import Conversion
-from .._converters import keeps_types
+from .._converters.untyped import keeps_types
 from .._core import Job
 from ..errors import InvalidStepValue, JobStop, JobTimeout, PayloadError
 from .outcome import Outcome, c_string, outcome_or_suspend
