@@ -27,7 +27,7 @@ import sys
 from collections.abc import Coroutine, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _core, _job_log, _process
+from . import _core, _job_log, _process, _streams
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
@@ -678,12 +678,12 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_CLEANUP_FAILED)
 
     def _settle(self) -> None:
-        _process.flush_output()
+        _streams.flush_output()
         try:
             self.core.settle(self.job, self.outcome, self.delay_ms)
         except Exception as error:
             log_exception(f"settling job {self.job.id}", error)
-        _process.reopen_standard_streams()
+        _streams.reopen_standard_streams()
 
 
 class FailureHookAttempt(Attempt):

@@ -6,7 +6,8 @@ import logging
 import os
 import re
 import traceback
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
@@ -214,6 +215,15 @@ def log_exception(source: str, error: BaseException) -> None:
     message = message_of(error)
     with suppress(BaseException):  # a log handler failed, so the error cannot be reported
         log.error("%s raised %s: %s", source, class_name(type(error)), message, exc_info=error)
+
+
+@contextmanager
+def logging_errors(operation: str) -> Iterator[None]:
+    """Logs and suppresses an exception of the block."""
+    try:
+        yield
+    except Exception as error:
+        log_exception(operation, error)
 
 
 def log_open_transaction(connection: str) -> None:

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any
 
-from ._process import _logging_errors, sentry_client
+from ._loaded import sentry_client
+from ._reporting import logging_errors
 from .records import JobInfo
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ def sentry_scope(job: Job | JobInfo, status: Callable[[], str] | None = None) ->
         sdk.set_tag("job.name", job.name)
         sdk.set_tag("job.tags", ",".join(tags) or "-")  # Sentry rejects an empty value
         # The application's traces_sampler may raise, for example because it expects a request.
-        with _logging_errors("starting a Sentry transaction"):
+        with logging_errors("starting a Sentry transaction"):
             if hasattr(sdk, "continue_trace"):
                 span = sdk.continue_trace(job.context, "queue.process", job.name, "task")
                 if status is not None and not isinstance(job, JobInfo):

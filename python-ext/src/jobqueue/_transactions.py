@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 from . import _core
 from ._callbacks import is_loop_running
 from ._connections import _is as is_instance_of
-from ._process import django_connections
+from ._loaded import django_connections
 from ._reporting import class_name, log_exception
 from .errors import UncommittedTransaction
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from . import _core, _process
+from . import _core, _streams
 from ._callbacks import synchronous
 from ._reporting import log_exception
 
@@ -43,6 +43,6 @@ def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
             output(line)
         except BaseException as error:  # an output error must not stop the worker
             log_exception("the output callable", error)
-        _process.flush_files()  # or each child forked later would repeat the buffered output
+        _streams.flush_files()  # or each child forked later would repeat the buffered output
 
     return write_line

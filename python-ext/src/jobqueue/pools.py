@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _process
+from . import _core, _streams
 
 Pools = Mapping[str, Mapping[str, Any]]
 
@@ -30,7 +30,7 @@ def run_pools(pools: Pools, run: Callable[[str, list[str], dict[str, Any]], int]
     `run` can end with `return worker.run(queues, **options)`.
     """
     checked = _read(pools)
-    _process.flush_output()
+    _streams.flush_output()
     is_pool_process, index_or_exit_code = _core.start_pools([name for name, _, _ in checked])
     if is_pool_process:
         return run(*checked[index_or_exit_code])

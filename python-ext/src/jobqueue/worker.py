@@ -19,7 +19,7 @@ from itertools import chain
 from types import ModuleType
 from typing import Any, NoReturn, Unpack
 
-from . import _core, _job_log, _process, _signals
+from . import _core, _job_log, _process, _signals, _streams
 from ._attempt import OUTCOME_EVENT_NAMES, Attempt, FailureHookAttempt, log_killed_attempt
 from ._callbacks import check_listener, is_async, is_loop_running, reject_generator
 from ._concurrent import ConcurrentLoop
@@ -333,7 +333,7 @@ class Worker:
                 apply_output(self._core, output)
                 if not self._core.is_spawned():  # a spawned child must not repeat the event
                     self._events.fire_or_exit(self._runner, "worker.starting")
-                _process.flush_output()
+                _streams.flush_output()
                 # Like fork(), start() returns in several processes: at once in each child or an
                 # inline worker, and in the master only when the worker has stopped.
                 single_job = False
@@ -410,7 +410,7 @@ class Worker:
             self._shut_down_child()
         except BaseException as error:
             log_exception("the worker loop", error)
-        _process.flush_output()
+        _streams.flush_output()
         try:
             # begin_exit() is repeated, because an exception may have skipped _shut_down_child().
             _process.exit_child(self._core.finish, interrupted=self._core.begin_exit())
@@ -423,7 +423,7 @@ class Worker:
             self._runner.forget_loop()
             _process.reset_after_fork(self._core.finish)
         os.register_at_fork(after_in_child=_process.restore_signals)
-        _process.enable_line_buffering()
+        _streams.enable_line_buffering()
         self._process_state.save_directory()
         _signals.enable_traces(self._core)  # for a stack trace if this child crashes or is killed
 

@@ -19,7 +19,7 @@ from celery.apps.beat import Beat
 from celery.exceptions import ImproperlyConfigured
 from kombu.utils.imports import symbol_by_name
 
-from .._process import flush_output
+from .._streams import flush_output
 from .._reporting import log
 from ..errors import QueueError, StoreError
 from ._beat import job_name

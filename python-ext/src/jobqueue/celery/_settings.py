@@ -21,7 +21,7 @@ from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
 from .._passwords import Dsn
-from .._process import instances
+from .._loaded import instances
 from ..queue import Queue
 
 # Texts for errors and warnings.
