@@ -25,7 +25,7 @@ from django.db import connections, transaction
 from .. import _core
 from .._callbacks import is_loop_running
 from .._flows import Flow
-from .._transactions import in_manual_django_transaction
+from .._transaction_clients import in_manual_django_transaction
 from .._view import View
 from ..queue import Message, PushResult, Queue
 
