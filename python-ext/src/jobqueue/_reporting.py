@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import NotRetryable, RecordedError, RetryAfter, StepError, StepFailed
+from .errors import NotRetryable, RecordedError, RetryAfter, StepError, StepFailed, Suspended
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -224,6 +224,15 @@ def logging_errors(operation: str) -> Iterator[None]:
         yield
     except Exception as error:
         log_exception(operation, error)
+
+
+def log_ignored_exception(job: Job, error: BaseException) -> None:
+    """Warns of an exception raised after a step has suspended the job, which will run again."""
+    others = error.split(Suspended)[1] if isinstance(error, BaseExceptionGroup) else error
+    if others is None or any(isinstance(e, Suspended) for e in exception_chain(others)):
+        return  # the exception is the suspension itself, or was caused by it
+    message = "Queue job %s %s is suspended, so its exception is ignored"
+    log.warning(message, job.name, job.id, exc_info=others)
 
 
 def log_open_transaction(connection: str) -> None:

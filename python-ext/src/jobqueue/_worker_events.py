@@ -11,8 +11,9 @@ from typing import Any
 
 from . import _core
 from ._core import Job
-from ._reporting import log_open_transaction
+from ._reporting import error_with_frames, log_failed_attempt, log_open_transaction
 from ._runner import Runner
+from ._tracing import sentry_scope
 from ._transactions import Transactions, handle_rollback_result
 from .queue import Listener, Queue
 from .records import Event
@@ -121,3 +122,19 @@ class WorkerEvents:
             ):
                 log_open_transaction(connection)
         runner.awaited = False
+
+
+def log_killed_attempt(event: Event) -> None:
+    """Logs an attempt whose process died or was killed before it could log an exception.
+
+    This listens to job.crashed and job.timed_out. A timeout with an exception class was raised in
+    the handler, and so has been logged there.
+    """
+    already_logged = event.name == "job.timed_out" and event.data.get("class")
+    if event.job is not None and not already_logged:
+        outcome = event.data["outcome"]
+        cause = event.data.get("message") or outcome
+        if trace := event.data.get("trace"):
+            cause = error_with_frames(cause, trace)
+        with sentry_scope(event.job):
+            log_failed_attempt(event.job, outcome, cause)

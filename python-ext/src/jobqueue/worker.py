@@ -20,16 +20,17 @@ from types import ModuleType
 from typing import Any, NoReturn, Unpack
 
 from . import _core, _job_log, _process, _signals, _streams
-from ._attempt import OUTCOME_EVENT_NAMES, Attempt, FailureHookAttempt, log_killed_attempt
+from ._attempt import OUTCOME_EVENT_NAMES, Attempt
 from ._callbacks import check_listener, is_async, is_loop_running, reject_generator
-from ._concurrent import ConcurrentLoop
+from ._concurrent_loop import ConcurrentLoop
 from ._core import Job
+from ._failure_hook import FailureHookAttempt
 from ._process_state import ProcessState
 from ._reload import watch_loaded_modules
 from ._reporting import log_dead_job, log_exception
 from ._runner import Runner
 from ._transactions import Transactions
-from ._worker_events import WorkerEvents
+from ._worker_events import WorkerEvents, log_killed_attempt
 from ._worker_guard import running_worker
 from ._worker_output import apply_output, split_output
 from .options import HandlerOptions, WorkerOptions

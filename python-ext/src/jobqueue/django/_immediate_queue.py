@@ -17,7 +17,7 @@ from weakref import WeakKeyDictionary
 
 from asgiref.sync import async_to_sync
 
-from .._attempt import recorded_error
+from .._failure_hook import recorded_error
 from .._callbacks import await_result, is_awaitable, is_loop_running
 from .._core import Job
 from .._flows import Flow

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: MIT
+"""Runs a handler's failure hook, its `failed` callback, once a job is dead (has failed for good).
+
+The hook goes through the stages of an ordinary Attempt (_attempt.py), in place of the handler.
+"""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from ._attempt import Attempt
+from ._core import Job
+from ._reporting import log_exception, log_open_transaction
+from ._tracing import sentry_scope
+from .errors import RecordedError
+from .records import Event, JobInfo
+
+if TYPE_CHECKING:
+    from .worker import Worker
+
+
+class FailureHookAttempt(Attempt):
+    """Reports a dead job to the log, the job.failed listeners and the handler's `failed` hook.
+
+    The hook runs as a separate internal job, `job`, which is tried up to three times. `info`
+    describes the dead job; without it there is nothing to do.
+    """
+
+    _requires_same_version = False
+
+    def __init__(self, worker: Worker, job: Job, handler_index: int, info: JobInfo | None) -> None:
+        super().__init__(worker, job, handler_index, None)
+        self.info = info
+
+    def _sentry_scope(self) -> Any:
+        return sentry_scope(self.info or self.job)
+
+    def _accept_payload(self) -> bool:
+        return self.info is not None
+
+    def _run_handler(self) -> None:
+        assert self.info is not None
+        error = recorded_error(self.info)
+        # Do not report the dead job again when the hook is retried after an exception. After a
+        # crash, `failures` is still 0, and the report is repeated in case it was never made.
+        if self.job.failures == 0 and not self._report_failure(self.info, error):
+            return
+        if self.failure_hook is not None and not self.job._interrupt:
+            self._check_call(*self.runner.call(self.failure_hook, self.info, error))
+
+    def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
+        """Logs the dead job and fires job.failed. Returns False if a listener called sys.exit()."""
+        self.worker._log_dead_job(info, str(error or "") or info.reason or "")
+        listeners = self.worker._listeners.get("job.failed", ())
+        data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
+        event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)
+        exit_request = self.runner.fire(listeners, event)
+        return exit_request is None or self._check_call(False, exit_request)
+
+    def _log_failure(self, error: BaseException) -> None:
+        assert self.info is not None
+        log_exception(f"the failure hook of job {self.info.id}", error)
+
+    def _fire_outcome_event(self) -> None:
+        """Failure hooks have no outcome event."""
+
+    def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
+        log_open_transaction(connection)
+
+
+def recorded_error(info: JobInfo) -> RecordedError | None:
+    """Rebuilds the error from the stored record; the original exception no longer exists."""
+    last = info.last_error
+    if last is None:
+        return None
+    error = RecordedError(last["message"] or "")
+    error.class_name, error.location = last["class"], last["location"]
+    error.recorded_trace = last["trace"]
+    return error
