@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The native type behind jobqueue/worker.py: handler registration, control and status. Starting the
- * worker and fetching its steps (the next job or event) are in worker/run.c.
+ * worker and fetching its steps (the next job or event) are in worker/.
  *
  * A worker runs jobs in a pool of child processes, or inline in the calling process. Most methods
  * here only wrap the library function of the same name in jobqueue/sys/worker.h.
@@ -257,30 +257,6 @@ static PyObject *worker_back_off(core_worker *self, PyObject *cause)
     return text ? PyBool_FromLong(jobq_worker_back_off(self->worker, text)) : NULL;
 }
 
-/* Requests a graceful stop. Any thread may call this, but the library's worker must not be used
- * while it is `starting` or `finishing`. During the start, the request is saved, and worker/run.c
- * passes it on. Neither flag can change during this call, which holds Python's global lock. */
-static PyObject *worker_stop(core_worker *self, PyObject *Py_UNUSED(args))
-{
-    if (self->starting) {
-        self->stop_requested = true;
-    } else if (!self->finishing) {
-        jobq_worker_stop(self->worker);
-    }
-    Py_RETURN_NONE;
-}
-
-/* Requests a restart, with the same precautions as worker_stop(). */
-static PyObject *worker_restart(core_worker *self, PyObject *Py_UNUSED(args))
-{
-    if (self->starting) {
-        self->restart_requested = true;
-    } else if (!self->finishing) {
-        jobq_worker_restart(self->worker);
-    }
-    Py_RETURN_NONE;
-}
-
 static PyObject *worker_ready(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
@@ -407,8 +383,8 @@ static PyMethodDef methods[] = {
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
     {"remove_timeout", METHOD(worker_remove_timeout), METH_NOARGS, NULL},
     {"set_master_timer", METHOD(core_worker_set_master_timer), METH_O, NULL},
-    {"stop", METHOD(worker_stop), METH_NOARGS, NULL},
-    {"restart", METHOD(worker_restart), METH_NOARGS, NULL},
+    {"stop", METHOD(core_worker_stop), METH_NOARGS, NULL},
+    {"restart", METHOD(core_worker_restart), METH_NOARGS, NULL},
     {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
     {"id", METHOD(worker_id), METH_NOARGS, NULL},
     {"counters", METHOD(worker_counters), METH_NOARGS, NULL},

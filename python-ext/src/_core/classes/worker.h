@@ -39,7 +39,7 @@ typedef struct {
     bool finishing;              /* finish() has begun, so stop() and restart() do nothing */
 } core_worker;
 
-/* ---- the loop (worker/run.c) ----------------------------------------------------------------- */
+/* ---- callbacks (worker/hooks.c, worker/output.c) --------------------------------------------- */
 
 /* Registers the callbacks that the C library needs, for example around a fork. Returns false after
  * raising an exception. */
@@ -48,8 +48,19 @@ bool core_worker_install_hooks(core_worker *self);
 PyObject *core_worker_set_output(core_worker *self, PyObject *value);
 /* Sets `timer`, which returns the seconds until its next call. */
 PyObject *core_worker_set_master_timer(core_worker *self, PyObject *callable);
+
+/* ---- starting and stopping (worker/start.c) -------------------------------------------------- */
+
 /* Starts the worker. Returns this process's role, such as child, and an exit code. */
 PyObject *core_worker_start(core_worker *self, PyObject *args);
+/* Any thread may call these two to request a graceful stop or a restart. */
+PyObject *core_worker_stop(core_worker *self, PyObject *unused);
+PyObject *core_worker_restart(core_worker *self, PyObject *unused);
+/* Clears `starting`, and passes on the requests that were made meanwhile. */
+void core_worker_finish_startup(core_worker *self);
+
+/* ---- the loop (worker/run.c) ----------------------------------------------------------------- */
+
 /* Both return what to do next. If there is nothing, next() blocks, and poll() says to wait. */
 PyObject *core_worker_next(core_worker *self, PyObject *unused);
 PyObject *core_worker_poll(core_worker *self, PyObject *unused);

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The callbacks through which the C library's worker tells Python of forks, timeouts and idle time.
+ *
+ * A worker runs either inline, in the calling process, or as a master process that forks a pool of
+ * children. The master holds the GIL (Python's global lock) only around forks and callbacks, so
+ * that the application's other threads keep running. PyEval_RestoreThread() takes the GIL, and
+ * PyEval_SaveThread() releases it again.
+ */
+#include "classes/worker.h"
+
+#include <signal.h>
+
+/* Sets a callable that only the master calls: once before the first fork, and then from its loop.
+ * It returns the seconds until the next call. None removes it. */
+PyObject *core_worker_set_master_timer(core_worker *self, PyObject *callable)
+{
+    core_replace(&self->timer, callable);
+    Py_RETURN_NONE;
+}
+
+/* Calls the timer's callable. Returns the milliseconds until the next call, or -1 if there is no
+ * timer. */
+static int64_t run_master_timer(void *user_data)
+{
+    core_worker *self = user_data;
+    if (!self->timer) {
+        return -1;
+    }
+    PyEval_RestoreThread(self->saved_thread);
+    PyObject *result = PyObject_CallNoArgs(self->timer);
+    double seconds = result ? PyFloat_AsDouble(result) : 0;
+    if (PyErr_Occurred()) {
+        PyErr_WriteUnraisable(self->timer);
+        seconds = 1; /* the exception has been printed; try again in a second */
+    }
+    Py_XDECREF(result);
+    core_queues_disconnect(self->state); /* a child must not inherit open connections */
+    self->saved_thread = PyEval_SaveThread();
+    return (int64_t)(seconds * 1000) + 1; /* rounds up, so that the call is never early */
+}
+
+/* Runs before the first fork. If the application has a database connection open, which children
+ * must not share, writes the name of its library (such as "psycopg") to `client`. */
+static void prepare_pool(void *user_data, char *client, size_t size)
+{
+    core_worker *self = user_data;
+    run_master_timer(self); /* first, because it may open a connection */
+    PyEval_RestoreThread(self->saved_thread);
+    PyObject *module = PyImport_ImportModule("jobqueue._before_fork");
+    PyObject *result = module ? PyObject_CallMethod(module, "prepare_pool", NULL) : NULL;
+    const char *name = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
+    if (name) {
+        PyOS_snprintf(client, size, "%s", name);
+    } else {
+        PyErr_WriteUnraisable(module);
+    }
+    Py_XDECREF(result);
+    Py_XDECREF(module);
+    self->saved_thread = PyEval_SaveThread();
+}
+
+/* In the master, jobq_worker_start() returns only when the pool ends, so the first fork marks the
+ * end of startup. */
+static void before_fork(void *user_data)
+{
+    core_worker *self = user_data;
+    PyEval_RestoreThread(self->saved_thread);
+    core_worker_finish_startup(self);
+    PyOS_BeforeFork();
+}
+
+static void after_fork_parent(void *user_data)
+{
+    core_worker *self = user_data;
+    PyOS_AfterFork_Parent();
+    self->saved_thread = PyEval_SaveThread();
+}
+
+static void after_fork_child(void *user_data)
+{
+    core_worker *self = user_data;
+    PyOS_AfterFork_Child();
+    self->saved_thread = NULL; /* the child keeps the GIL */
+}
+
+/* Called in a signal handler when the running job has timed out or must stop. It makes the
+ * interpreter run its handler for SIGURG (interrupt.c) in the main thread, which raises in the
+ * job. */
+static void interrupt(void *user_data)
+{
+    (void)user_data;
+    PyErr_SetInterruptEx(SIGURG);
+}
+
+/* The library calls these two around its waits for jobs. An inline worker holds the Queue's lock
+ * while it fetches a job, and releases it here so that other threads can push. */
+static void idle_enter(void *user_data)
+{
+    core_worker *self = user_data;
+    if (!self->is_child) {
+        core_queue_unlock_idle(self->queue, self->worker);
+    }
+}
+
+static void idle_leave(void *user_data)
+{
+    core_worker *self = user_data;
+    if (!self->is_child) {
+        core_queue_relock(self->queue);
+    }
+}
+
+bool core_worker_install_hooks(core_worker *self)
+{
+    const jobq_worker_hooks hooks = {
+        .size = sizeof(hooks),
+        .user_data = self,
+        .prepare_pool = prepare_pool,
+        .before_fork = before_fork,
+        .after_fork_parent = after_fork_parent,
+        .after_fork_child = after_fork_child,
+        .interrupt = interrupt,
+        .trace = core_trace_write,
+        .idle_enter = idle_enter,
+        .idle_leave = idle_leave,
+        .master_timer = run_master_timer,
+    };
+    return core_check(self->state, jobq_worker_set_hooks(self->worker, &hooks));
+}
