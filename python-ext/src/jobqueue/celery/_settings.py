@@ -20,8 +20,8 @@ from celery.exceptions import ImproperlyConfigured
 from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
-from .._passwords import Dsn
 from .._loaded import instances
+from .._passwords import Dsn
 from ..queue import Queue
 
 # Texts for errors and warnings.

@@ -17,9 +17,9 @@ from weakref import WeakKeyDictionary
 
 from asgiref.sync import async_to_sync
 
-from .._failure_hook import recorded_error
 from .._callbacks import await_result, is_awaitable, is_loop_running
 from .._core import Job
+from .._failure_hook import recorded_error
 from .._flows import Flow
 from .._reporting import log_exception
 from ..queue import Message, PushResult, Queue
