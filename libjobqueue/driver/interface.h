@@ -5,7 +5,7 @@
  *
  * A store is the database that holds the jobs, and the core is the rest of the library. A driver
  * contains no policy. It does not count tries, and it treats headers and bodies as opaque bytes. It
- * retries only transient store errors such as deadlocks. The store layer (driver/store_ops.c)
+ * retries only transient store errors such as deadlocks. The store layer (driver/store_*.c)
  * validates arguments and sizes before it calls the driver.
  *
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's

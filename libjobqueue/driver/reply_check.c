@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Protects the library from a faulty server or damaged data. store_ops.c passes the results of
+ * Protects the library from a faulty server or damaged data. store_*.c passes the results of
  * driver operations (driver/interface.h) through these functions:
  *
  * - A "check" fails the call if the reply contradicts the request.

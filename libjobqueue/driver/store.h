@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The library's handle to a store (the database that holds the jobs). The struct is shared by
- * store_open.c, store_ops.c and the cache of persistent connections.
+ * the store_*.c files and the cache of persistent connections.
  */
 #ifndef JOBQ_DRIVER_STORE_H
 #define JOBQ_DRIVER_STORE_H
@@ -41,5 +41,21 @@ struct jobq__store {
         void (*destroy)(void *data);
     } attachment;
 };
+
+/* Adds the options in store->dsn to `conf`, whose own values take precedence, and fills
+ * store->config. Returns 0, or an error code if an option is invalid for store->driver. */
+int jobq__store_apply_options(jobq__store *store, jobq_conf *conf);
+
+/* Connections can be kept open in a cache between web requests. Returns whether this one was taken
+ * from the cache and has not been used since. */
+static inline bool jobq__store_needs_validation(const jobq__store *self)
+{
+    return self->cache.idle_since_ms != 0;
+}
+
+static inline void jobq__store_mark_as_validated(jobq__store *self)
+{
+    self->cache.idle_since_ms = 0;
+}
 
 #endif
