@@ -15,8 +15,15 @@ NEUTRAL_HOST = ["unshare", "--map-root-user", "--uts", "--mount", "bash", "-ec",
 MIGRATIONS = [
     "driver/mysql/sql/schema.sql",
     "driver/pgsql/sql/schema.sql",
-    "driver/sqlite/sql/schema.sql",
-    "driver/sqlite/sql/views.sql",
+    "driver/sqlite/sql/schema/queue.sql",
+    "driver/sqlite/sql/schema/job.sql",
+    "driver/sqlite/sql/schema/job_states.sql",
+    "driver/sqlite/sql/schema/job_data.sql",
+    "driver/sqlite/sql/schema/workers.sql",
+    "driver/sqlite/sql/schema/coordinator.sql",
+    "driver/sqlite/sql/schema/views.sql",
+    "driver/sqlite/sql/schema/push.sql",
+    "driver/sqlite/sql/schema/done.sql",
 ]
 
 

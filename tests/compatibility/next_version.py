@@ -32,7 +32,9 @@ def add_migration(driver: str, statements: list[str]) -> Edit:
 
 def add_column_to_every_table(driver: str) -> list[str]:
     """Old clients send their own SQL to these stores, so none of it may depend on column counts."""
-    schema = (SOURCES / f"driver/{driver}/sql/schema.sql").read_text()
+    sql = SOURCES / f"driver/{driver}/sql"
+    files = sorted(sql.glob("schema/*.sql")) or [sql / "schema.sql"]
+    schema = "".join(file.read_text() for file in files)
     tables = re.findall(r"CREATE TABLE (?:IF NOT EXISTS )?(\w+)", schema)
     return [f"ALTER TABLE {table} ADD COLUMN next_version INTEGER" for table in tables]
 

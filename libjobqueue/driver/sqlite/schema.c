@@ -16,9 +16,19 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 
+/* No table needs initial rows, so a schema-only restore is a valid empty store. */
 static const char first_version[] =
-#include "driver/sqlite/sql/schema.sql.inc"
-#include "driver/sqlite/sql/views.sql.inc"
+/* clang-format off */
+#include "driver/sqlite/sql/schema/queue.sql.inc"
+#include "driver/sqlite/sql/schema/job.sql.inc"
+#include "driver/sqlite/sql/schema/job_states.sql.inc"
+#include "driver/sqlite/sql/schema/job_data.sql.inc"
+#include "driver/sqlite/sql/schema/workers.sql.inc"
+#include "driver/sqlite/sql/schema/coordinator.sql.inc"
+#include "driver/sqlite/sql/schema/views.sql.inc"
+#include "driver/sqlite/sql/schema/push.sql.inc"
+#include "driver/sqlite/sql/schema/done.sql.inc"
+    /* clang-format on */
     ;
 
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */

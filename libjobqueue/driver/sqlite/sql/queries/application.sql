@@ -7,7 +7,7 @@
 -- ---- pushing and completing a job --------------------------------------------------------------
 
 -- SQLite has no stored procedures, so these insert into views whose triggers do the work
--- (../views.sql).
+-- (../schema/push.sql and done.sql).
 
 -- name: tx_push
 -- Returns the job's id and a result such as 'stored' or 'duplicate'. The less obvious parameters:

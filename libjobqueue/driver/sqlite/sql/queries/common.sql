@@ -7,7 +7,7 @@
 -- Common parameters: :queue is an id from jobqueue_queue and :now is the wall clock. Leases use
 -- :uptime, the milliseconds since the boot whose id is :boot. A CROSS JOIN fixes the join order.
 --
--- `seq` is a job's primary key, and `rank` is its priority as a sort key. ../schema.sql describes
+-- `seq` is a job's primary key, and `rank` is its priority as a sort key. ../schema/ describes
 -- the tables. The coordinator is the part of the library that applies limits and fires schedules.
 -- Limits count jobs by group, such as a customer, and a job that waits for them is "blocked".
 --

@@ -31,7 +31,7 @@ CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
 -- fragment: job_columns
 -- One job, in the column order that jobq__sql_read_job expects. j is the job, q its queue, r its
--- reservation and w its worker (see job_joins). ../schema.sql describes the stored columns.
+-- reservation and w its worker (see job_joins). ../schema/ describes the stored columns.
 q.name,
 -- The state. A reservation (r) without a live worker (w) has expired, so the job is ready.
 CASE WHEN w.key IS NOT NULL THEN {RESERVED} WHEN r.seq IS NOT NULL THEN {READY}

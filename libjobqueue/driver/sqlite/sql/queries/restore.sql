@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inserting jobs that were read from another store, and the unprocessed job events of its journal
--- (see restore.c). ../schema.sql describes the columns. All SQL drivers share the parameter lists,
+-- (see restore.c). ../schema/ describes the columns. All SQL drivers share the parameter lists,
 -- so some parameters are not used here.
 
 -- name: restore_job

@@ -7,7 +7,7 @@
 -- 3. It updates the job's row with the query for the outcome. A job that will run again is then
 --    added to the table of ready, delayed or blocked jobs.
 --
--- `seq` is the job's primary key. ../schema.sql describes the other columns. A name in braces is a
+-- `seq` is the job's primary key. ../schema/ describes the other columns. A name in braces is a
 -- constant, or a fragment of SQL from this file or common.sql.
 
 -- ---- the reservation ----------------------------------------------------------------------------

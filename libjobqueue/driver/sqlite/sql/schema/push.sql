@@ -1,11 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of the first schema version; schema.sql describes the tables. jobqueue_jobs is for people.
--- jobqueue_push and jobqueue_done act as stored procedures: an application inserts a row to push or
--- complete a job in its own transaction, and a trigger does the work.
---
--- Each view is dropped first because tools that drop all tables, such as Laravel's migrate:fresh,
--- can leave views behind.
+-- Lets an application push a job in its own transaction. SQLite has no stored procedures, so the
+-- application inserts a row into the view jobqueue_push, whose trigger does the work.
 --
 -- Every job is a row of jobqueue_job, whose primary key is `seq`. An unfinished (LIVE) job also has
 -- a row in the table of its state: jobqueue_ready, _delayed, _reserved, _blocked (waiting for a
@@ -15,91 +11,17 @@
 -- Names in braces are constants and SQL fragments that the build inserts. The seemingly redundant
 -- `key_state <> {KEY_RELEASED}` lets SQLite use the partial index on the unique key.
 
--- ---- views for reading --------------------------------------------------------------------------
+-- The one row of this table holds the trigger's variables. Afterwards, the application reads the
+-- outcome from job_id and result.
+CREATE TABLE jobqueue_push_result(
+    id INTEGER PRIMARY KEY,
+    queue INTEGER,
+    seq INTEGER,
+    job_id TEXT,
+    result TEXT,
+    due INTEGER
+);
 
--- The version of the schema. It is a view rather than a row, so that it survives truncation and
--- schema-only dumps.
-DROP VIEW IF EXISTS jobqueue_schema_version;
-CREATE VIEW jobqueue_schema_version AS
-SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_version;
-
--- The current time in milliseconds since 1970. It does not change during a statement.
-DROP VIEW IF EXISTS jobqueue_clock;
-CREATE VIEW jobqueue_clock AS
-SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
-    + CAST(substr(strftime('%f', 'now'), 4) AS INTEGER) AS now;
-
--- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
--- out.
---
--- - A group is a set of jobs that share limits, such as one customer's. Such a job is blocked until
---   the limits "admit" it, which sets a bit in `admission`.
--- - `rank` is the sort key: 2 * (TOP_PRIORITY - priority), plus 1 unless the job has been admitted.
---   Admitted jobs thus go first within their priority.
--- - `deliveries` counts how often workers have fetched the job. `fence` does too, but a manual
---   retry does not reset it. Both are stored without the current reservation, which is added here.
-DROP VIEW IF EXISTS jobqueue_jobs;
-CREATE VIEW jobqueue_jobs AS
-SELECT j.id, q.name AS queue, j.name,
-    CASE
-        WHEN j.state = {DONE} THEN 'done'
-        WHEN j.state = {DEAD} THEN 'dead'
-        WHEN r.seq IS NOT NULL THEN 'reserved'
-        WHEN j.key_state = {KEY_AWAITED} THEN 'delayed'
-        WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
-            SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
-        ) THEN 'delayed'
-        WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMISSION_ADMITTED} THEN 'blocked'
-        ELSE 'ready'
-    END AS state,
-    w.id AS reserved_by, {TOP_PRIORITY} - j.rank / 2 AS priority, j.version,
-    j.failures + j.crashes + 1 AS attempt,
-    j.deliveries + (r.seq IS NOT NULL) AS deliveries,
-    j.failures, j.crashes, j.releases, j.suspensions, j.stalls,
-    j.fence + (r.seq IS NOT NULL) AS fence,
-    strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
-    strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
-    strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
-    CASE j.reason
-        WHEN 0 THEN NULL
-        {REASON_CASES}
-        ELSE CAST(j.reason AS TEXT)
-    END AS reason,
-    j.unique_key,
-    -- char(1) is the internal group in which jobs without a group wait for a limit.
-    nullif({group_without_suffix}, char(1)) AS group_name,
-    -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
-    CASE WHEN length(j.body) > 1 AND j.body < x'80' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
-        AS payload
-FROM jobqueue_job j
-JOIN jobqueue_queue q ON q.id = j.queue
-LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
-LEFT JOIN jobqueue_worker w ON w.key = r.worker
--- The names of internal queues start with char(1).
-WHERE substr(q.name, 1, 1) <> char(1);
-
--- The number of jobs that count against each queue's capacity: the unfinished jobs, and the dead
--- (permanently failed) jobs that were not cancelled.
-DROP VIEW IF EXISTS jobqueue_size;
-CREATE VIEW jobqueue_size AS
-SELECT q.id AS queue,
-    (SELECT count(*) FROM jobqueue_ready WHERE queue = q.id)
-    + (SELECT count(*) FROM jobqueue_rescued WHERE queue = q.id)
-    + (SELECT count(*) FROM jobqueue_delayed WHERE queue = q.id)
-    + (SELECT count(*) FROM jobqueue_blocked WHERE queue = q.id)
-    + (SELECT count(*) FROM jobqueue_worker w
-       CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD}
-       AND reason <> {REASON_CANCELLED})
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND unique_key IS NOT NULL
-       AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED}) AS size
-FROM jobqueue_queue q;
-
--- ---- pushing a job ------------------------------------------------------------------------------
-
--- To push a job in its own transaction, the application inserts a row into this view. It then reads
--- the outcome from the columns job_id and result of the table jobqueue_push_result.
---
 -- The view has no rows, and only declares the arguments. The less obvious ones are:
 -- - delay_ms, at_ms: the job is due at at_ms or, if that is 0, after delay_ms.
 -- - on_duplicate: if another job owns unique_key, 1 replaces that job and 0 keeps it.
@@ -303,68 +225,4 @@ BEGIN
     -- 'successor' is only used within this trigger. The application sees it as 'replaced'.
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
     UPDATE jobqueue_push_result SET job_id = new.id, result = 'stored' WHERE new.is_deferred;
-END;
-
--- ---- completing a job ---------------------------------------------------------------------------
-
--- A handler inserts a row into this view to complete its job in the same transaction as its own
--- writes. The arguments are:
--- - seq, nonce: the job's primary key, and the random number that identifies its reservation.
--- - keep_ms: how long the done job is retained; 0 deletes it at once.
--- - result, history: the handler's result and the history entry of this attempt, or NULL.
--- - tombstone: retain the job without its body and attachments, only to detect a repeated push of
---   its id.
-DROP VIEW IF EXISTS jobqueue_done;
-CREATE VIEW jobqueue_done AS
-SELECT seq, nonce, 0 AS keep_ms, NULL AS result, NULL AS history, 0 AS tombstone
-FROM jobqueue_reserved WHERE 0;
-
--- Ends the reservation, or fails if the worker has lost it. Then retains or deletes the job.
---
--- A job with admission <> 0 has counted against a limit (it has a "slot"), so its end may let
--- another job run. If a job waits for this one's unique key, either UPDATE of jobqueue_job passes
--- the key on, through the trigger jobqueue_key_released in schema.sql.
-CREATE TRIGGER jobqueue_done_insert INSTEAD OF INSERT ON jobqueue_done
-BEGIN
-    SELECT RAISE(ABORT, 'jobqueue: the lease of the job is lost')
-    WHERE NOT EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = new.seq AND nonce = new.nonce);
-    DELETE FROM jobqueue_reserved WHERE seq = new.seq;
-
-    -- Tell the coordinator that the job's slot is free, and report the end of a journaled job.
-    INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission, event, job_id, header,
-        data)
-    SELECT queue, {JOURNAL_CHANGE}, group_name, admission, journaled * {JOB_EVENT_DONE},
-        CASE WHEN journaled THEN id END, CASE WHEN journaled THEN header END,
-        CASE WHEN journaled THEN new.result END
-    FROM jobqueue_job WHERE seq = new.seq AND (admission <> 0 OR journaled);
-
-    DELETE FROM jobqueue_attachment WHERE (queue, seq) = (
-        SELECT queue, seq FROM jobqueue_job
-        WHERE seq = new.seq AND has_attachments AND (new.keep_ms <= 0 OR new.tombstone));
-
-    -- Keep the job as done if keep_ms is positive.
-    INSERT OR REPLACE INTO jobqueue_result(seq, result)
-    SELECT new.seq, new.result WHERE new.keep_ms > 0 AND new.result IS NOT NULL;
-    INSERT INTO jobqueue_history(seq, position, entry)
-    SELECT new.seq, (SELECT ifnull(max(position), 0) + 1 FROM jobqueue_history WHERE seq = new.seq),
-        new.history
-    WHERE new.keep_ms > 0 AND new.history IS NOT NULL;
-    DELETE FROM jobqueue_history
-    WHERE seq = new.seq AND position <= (
-        SELECT max(position) - {HISTORY_MAX} FROM jobqueue_history WHERE seq = new.seq);
-    UPDATE jobqueue_job SET
-        state = {DONE}, cancel = 0, rescued = 0, fence = fence + 1, deliveries = deliveries + 1,
-        admission = 0, keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
-        has_detail = max(has_detail, new.result IS NOT NULL OR new.history IS NOT NULL),
-        body = CASE WHEN new.tombstone THEN x'' ELSE body END
-    WHERE seq = new.seq AND new.keep_ms > 0;
-
-    -- Otherwise release its unique key and delete it.
-    UPDATE jobqueue_job SET key_state = {KEY_RELEASED}
-    WHERE seq = new.seq
-        AND unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
-    DELETE FROM jobqueue_error WHERE seq = new.seq AND new.keep_ms <= 0;
-    DELETE FROM jobqueue_history WHERE seq = new.seq AND new.keep_ms <= 0;
-    DELETE FROM jobqueue_result WHERE seq = new.seq AND new.keep_ms <= 0;
-    DELETE FROM jobqueue_job WHERE seq = new.seq AND state = {LIVE};
 END;

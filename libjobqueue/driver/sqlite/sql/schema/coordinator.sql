@@ -1,0 +1,61 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The tables of the "coordinator", the background work that applies a queue's concurrency and rate
+-- limits, fires its schedules and advances its flows (chains and batches).
+--
+-- Limits count jobs by group, such as a customer. A job with a group is "blocked" until the
+-- coordinator "admits" it, that is, lets it run. The job's `admission` flags then say how it counts
+-- against the limits.
+--
+-- Names in braces are replaced at build time (../queries/common.sql). LANE_MAX is the length of the
+-- longest group_name.
+
+-- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
+-- in the index.
+CREATE TABLE jobqueue_kv(
+    queue INTEGER NOT NULL,
+    key BLOB NOT NULL,
+    value BLOB NOT NULL
+);
+CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
+
+-- What has happened since the coordinator last ran. `kind` is one of:
+--
+-- - CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
+-- - SHORTFALL: the coordinator tried to admit jobs of a group, and found job_count too few, for
+--   example because they were deleted. `mark` is how many jobs had joined the group by then, from
+--   which the coordinator corrects its count.
+-- - MESSAGE: `data` is a request to the coordinator, such as a signal to deliver.
+CREATE TABLE jobqueue_journal(
+    seq INTEGER PRIMARY KEY,
+    queue INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    old_admission INTEGER NOT NULL DEFAULT 0,
+    new_admission INTEGER NOT NULL DEFAULT 0,
+    event INTEGER NOT NULL DEFAULT 0,
+    reason INTEGER NOT NULL DEFAULT 0,
+    job_count INTEGER NOT NULL DEFAULT 0,
+    mark INTEGER NOT NULL DEFAULT 0,
+    group_name TEXT,
+    job_id TEXT,
+    header BLOB,
+    data BLOB
+);
+CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
+-- Finds the signals that were sent to a job in an application's transaction and await delivery.
+CREATE INDEX jobqueue_journal_job ON jobqueue_journal(job_id) WHERE kind = {JOURNAL_MESSAGE};
+
+-- The rest of the journal: how many jobs of each group have become blocked. SQLite has one writer
+-- at a time, so sharing a row delays nobody.
+CREATE TABLE jobqueue_arrival(
+    queue INTEGER NOT NULL,
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
+    job_count INTEGER NOT NULL CHECK(typeof(job_count) = 'integer' AND job_count < 1 << 47),
+    PRIMARY KEY(queue, group_name)
+) WITHOUT ROWID;
+
+CREATE TRIGGER jobqueue_job_blocked AFTER INSERT ON jobqueue_blocked
+BEGIN
+    INSERT INTO jobqueue_arrival(queue, group_name, job_count) VALUES(new.queue, new.group_name, 1)
+    ON CONFLICT(queue, group_name) DO UPDATE SET job_count = job_count + 1;
+END;

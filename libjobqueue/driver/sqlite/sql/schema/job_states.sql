@@ -1,0 +1,61 @@
+-- SPDX-License-Identifier: MIT
+--
+-- One table for each state of an unfinished job. Such a job has a small row in exactly one of them,
+-- unless it waits for another job's unique key. Reserving a job therefore never rewrites its row in
+-- jobqueue_job, which contains the payload.
+--
+-- `seq`, `queue` and `worker` are the primary keys of the job, its queue and its worker. `rank` is
+-- the job's priority as a sort key, with the most urgent first. SQLite accepts any value in any
+-- column, so CHECK constraints protect the sort keys.
+--
+-- Times are milliseconds since 1970. Names in braces are replaced at build time
+-- (../queries/common.sql).
+
+CREATE TABLE jobqueue_ready(
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, rank, available_at, seq)
+) WITHOUT ROWID;
+
+-- Ready jobs that were rescued from an expired worker. Workers limit how many they reserve at once.
+CREATE TABLE jobqueue_rescued(
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, rank, available_at, seq)
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_delayed(
+    due INTEGER NOT NULL CHECK(typeof(due) = 'integer'),
+    seq INTEGER NOT NULL,
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    PRIMARY KEY(due, seq)
+) WITHOUT ROWID;
+CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
+
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn. If a customer's
+-- exports have a limit of their own, they get a suffix on group_name, so that they do not hold up
+-- the customer's other jobs. LANE_MAX is the longest name with a suffix. RANKS is the number of
+-- possible ranks, so subtracting it puts a job ahead of every priority.
+CREATE TABLE jobqueue_blocked(
+    queue INTEGER NOT NULL,
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
+    -- The job's rank, minus RANKS if it goes ahead of the other jobs of its group.
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, group_name, rank, available_at, seq)
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_reserved(
+    seq INTEGER PRIMARY KEY,
+    worker INTEGER NOT NULL,
+    queue INTEGER NOT NULL,
+    -- Random for each reservation. The worker must present it to acknowledge the job.
+    nonce INTEGER NOT NULL
+);
+CREATE INDEX jobqueue_reserved_worker ON jobqueue_reserved(worker, queue);

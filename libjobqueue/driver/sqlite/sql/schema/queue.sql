@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The table of queues. A row is created when a queue is first used. Times are milliseconds since
+-- 1970.
+
+-- `capacity` limits the number of jobs in the queue.
+--
+-- The coordinator is the part of the library that applies a queue's concurrency and rate limits,
+-- fires its schedules and advances its flows (chains and batches). Any worker can run it, so the
+-- three `claim` columns form an expiring lock that lets one do so at a time.
+CREATE TABLE jobqueue_queue(
+    -- Never reused: readers resolve a name and use its id in separate statements.
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    name TEXT NOT NULL UNIQUE,
+    -- NULL: never set. 0: unlimited.
+    capacity INTEGER,
+    -- A lower bound of the free capacity. The jobs are counted again when it reaches 0.
+    remaining INTEGER NOT NULL DEFAULT 0,
+    -- When maintenance next checks whether the queue is unused.
+    check_at INTEGER NOT NULL DEFAULT 0,
+    -- The coordinator's lock: its token (0: none), length and end (doc/internals/coordination.md).
+    claim INTEGER NOT NULL DEFAULT 0,
+    claim_ms INTEGER NOT NULL DEFAULT 0,
+    claimed_until INTEGER NOT NULL DEFAULT 0,
+    -- When the coordinator must next run (0: never), and its JOBQ_QUEUE_* flags.
+    wake_at INTEGER NOT NULL DEFAULT 0,
+    flags INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
+-- Finds the queues whose coordinator is due for a run (a "round"). If the limits would let a
+-- waiting job start (`flags & 1`, JOBQ_QUEUE_HAS_RUNNABLE), the time is 1, which is always in the
+-- past.
+CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 ELSE wake_at END);

@@ -1,0 +1,67 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The tables for monitoring and controlling workers. Times are milliseconds since 1970 unless
+-- stated otherwise.
+
+-- A worker renews its lease with each heartbeat. If the lease expires, its reserved jobs are
+-- rescued (made ready again), and those listed in `running` count as crashed. The columns from
+-- `host` on describe the worker; `label` is its name.
+CREATE TABLE jobqueue_worker(
+    key INTEGER PRIMARY KEY,
+    id TEXT NOT NULL UNIQUE,
+    -- The kernel's boot id. Leases from an earlier boot have expired.
+    boot TEXT NOT NULL,
+    -- Milliseconds since boot, so that changing the wall clock does not affect leases.
+    lease_expires_at INTEGER NOT NULL CHECK(typeof(lease_expires_at) = 'integer'),
+    lease INTEGER NOT NULL,
+    -- Jobs were rescued from this worker since its last heartbeat.
+    rescued INTEGER NOT NULL DEFAULT 0,
+    -- The lease tokens of the running jobs, 24 bytes each.
+    running BLOB,
+    host TEXT,
+    pid INTEGER,
+    queues TEXT,
+    handlers TEXT,
+    label TEXT,
+    status TEXT,
+    schedules TEXT,
+    processes INTEGER,
+    started_at INTEGER NOT NULL
+);
+
+-- Counters by which workers notice an operator's commands.
+-- 'version' counts pauses, restarts and cancel requests; 'generation' counts restarts.
+-- A missing row means 0.
+CREATE TABLE jobqueue_control(
+    name TEXT PRIMARY KEY,
+    value INTEGER NOT NULL CHECK(value BETWEEN 0 AND 1 << 47)
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_pause(
+    -- The empty string means all queues.
+    queue TEXT PRIMARY KEY,
+    -- 0: until resumed.
+    until INTEGER NOT NULL,
+    -- Who set it, when and why.
+    attribution BLOB
+) WITHOUT ROWID;
+
+-- The activity log: metrics, recent jobs and past backlogs. `kind` determines what the other
+-- columns mean. For example, a row of metrics per job name has the name as its label, counts and
+-- total run time as its sums, and the longest run time as its peak. `weight` is the row's relative
+-- size, usually 1, by which reads are limited.
+CREATE TABLE jobqueue_activity(
+    kind INTEGER NOT NULL,
+    queue TEXT NOT NULL,
+    at INTEGER NOT NULL,
+    label BLOB NOT NULL,
+    weight INTEGER NOT NULL,
+    sum1 INTEGER NOT NULL,
+    sum2 INTEGER NOT NULL,
+    sum3 INTEGER NOT NULL,
+    sum4 INTEGER NOT NULL,
+    peak INTEGER NOT NULL,
+    data BLOB NOT NULL
+);
+CREATE UNIQUE INDEX jobqueue_activity_queue ON jobqueue_activity(kind, queue, at, label);
+CREATE INDEX jobqueue_activity_at ON jobqueue_activity(kind, at);

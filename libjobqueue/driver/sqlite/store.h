@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The SQLite driver's handle: one database connection with its caches, and the functions that
+ * report its errors.
+ */
+#ifndef JOBQ_DRIVER_SQLITE_STORE_H
+#define JOBQ_DRIVER_SQLITE_STORE_H
+
+#include <sqlite3.h>
+#include <sys/types.h>
+
+#include "driver/sql/sql.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+/* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
+ * queries. */
+enum { STATEMENT_SLOTS = 389, CACHED_QUEUES = 32 };
+
+/* The part of SQLite's extended result code that is the primary code, such as SQLITE_BUSY. */
+enum { PRIMARY_CODE_MASK = 0xff };
+
+typedef struct {
+    const char *sql; /* NULL: the slot is free */
+    sqlite3_stmt *stmt;
+} sqlite_statement;
+
+/* A cached queue id. Names of more than 128 bytes are not cached. */
+typedef struct {
+    int64_t id;
+    size_t name_length;
+    char name[129];
+} sqlite_queue;
+
+typedef struct sqlite_store {
+    /* The list of open stores, for the fork handlers. `link` is the address of the pointer to this
+     * one. */
+    struct sqlite_store *next, **link;
+
+    /* The database, its write-ahead log (WAL), the index of that log, and the reserve file (see
+     * "Disk space" below). */
+    char *path, *wal_path, *shm_path, *reserve_path, *directory;
+    bool migrate, full_sync; /* options: create or upgrade the schema; fsync each commit */
+    int64_t timeout_ms;
+    char boot_id[37]; /* the UUID of the current boot; leases from earlier boots have expired */
+
+    /* A `memory:` store has no files. Its data lasts as long as its connection. */
+    bool in_memory;
+    int64_t clock_offset_ms; /* how far a test has advanced the store's clock */
+
+    sqlite3 *db;  /* NULL: not connected */
+    dev_t device; /* with `inode`, detects that the file was replaced */
+    ino_t inode;
+    sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
+    bool current_full_sync;                       /* the current value of PRAGMA synchronous */
+    int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
+
+    /* Disk space. The reserve is a file that is deleted to make room on a full disk (space.c). */
+    uint64_t free_bytes;        /* free disk space at the start of the write transaction */
+    int wal_frames;             /* the length of the WAL after this connection's last commit */
+    int reserve_checked_frames; /* wal_frames when the size of the reserve was last checked */
+
+    /* The current call. */
+    int in_use;          /* atomic: a call is in progress */
+    bool broken;         /* drop the connection when the call ends */
+    bool disk_full;      /* checkpoint when the call ends */
+    int64_t deadline_us; /* monotonic */
+
+    /* The current transaction. Queue ids are not cached longer, because unused queues are
+     * deleted. */
+    bool defer_checkpoint;      /* avoid a WAL checkpoint after the commit, to keep latency low */
+    int64_t unlimited_queue_id; /* a queue that is known to have no capacity limit; 0 = none */
+    sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
+    size_t queue_cache_insertions;
+
+    /* For detecting that the write lock was held for long (slow_lock.c). Monotonic; 0 = never. */
+    int64_t lock_requested_us; /* when the first of several timed-out waits for the lock began */
+    int64_t lock_acquired_us;  /* when the current transaction got the write lock */
+    int64_t rescues_suspended_at_us; /* when such a delay last suspended rescues */
+
+    int64_t cleanup_checked_us; /* when maintenance last looked for unused queues; monotonic */
+
+    /* For jobq__sqlite_discard_statistics, which has work only after a schema change. */
+    int64_t next_statistics_check_us; /* monotonic */
+    int schema_cookie; /* PRAGMA schema_version at the last check; 0 = never, -1 = it failed */
+} sqlite_store;
+
+/* Returns the store's Unix time. */
+static inline int64_t jobq__sqlite_clock_ms(const sqlite_store *store)
+{
+    return jobq__clock_wall_ms() + store->clock_offset_ms;
+}
+
+/* ---- error.c: each function sets the last error and returns its code ------------------------- */
+
+/* Translates the connection's last error. `activity` is a phrase such as "pushing a job". */
+int jobq__sqlite_error(sqlite_store *store, const char *activity);
+/* Reports "sqlite: PATH: problem". `code` is a JOBQ_E* value, `flags` may include JOBQ__RETRYABLE,
+ * and `native` is the underlying error number. */
+int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
+                            const char *problem);
+/* Reports that the file was deleted or replaced, and marks the connection as broken. */
+int jobq__sqlite_file_replaced_error(sqlite_store *store, int native);
+int jobq__sqlite_constraint_error(void); /* an insert violated an index that is not the driver's */
+
+#endif
