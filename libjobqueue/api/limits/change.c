@@ -22,7 +22,7 @@
 #include "core/attribution.h"
 #include "core/job/job.h"
 #include "core/queue.h"
-#include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/coordinator/txn/aside_retry.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/admission.h"
 #include "orchestration/limits/rules.h"

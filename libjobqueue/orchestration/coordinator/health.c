@@ -7,6 +7,7 @@
  */
 #include "orchestration/coordinator/health.h"
 
+#include "orchestration/coordinator/describe_input.h"
 #include "orchestration/coordinator/txn/aside.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -21,75 +21,14 @@
 #include "orchestration/coordinator/inputs.h"
 
 #include "orchestration/coordinator/deferred.h"
+#include "orchestration/coordinator/describe_input.h"
+#include "orchestration/coordinator/journal.h"
 #include "orchestration/flows/advance.h"
 #include "util/str.h"
 
-/* The page sizes. Each input may change several keys, and all changes must fit into one commit
- * (JOBQ_KV_MAX_KEYS). */
-enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
+enum { MAX_TIMERS = 100 }; /* per round, so that their changes fit into one commit */
 
-enum { MAX_GROUP_BYTES = JOBQ_LANE_MAX };
-
-/* ---- reading and decoding the journal -------------------------------------------------------- */
-
-static jobq_slice arrival_cursor_key(jobq__txn *txn)
-{
-    return jobq__txn_key(txn, JOBQ__KEY_ARRIVAL_CURSOR, jobq__slice(NULL, 0));
-}
-
-/* Lets groups take turns when there are many arrivals. Arrivals are sorted by group, and `read` has
- * their first page. If group "a" filled that page in every round, group "b" would never be seen. A
- * full first page is therefore replaced by the page after the stored cursor, which is the group at
- * which the last round stopped. */
-static void read_arrivals_after_cursor(jobq__txn *txn, jobq_kv_read *read)
-{
-    jobq_kv_read next = {.queue = txn->queue,
-                         .max_arrivals = MAX_ARRIVALS,
-                         .arrivals_after = jobq__txn_get(txn, arrival_cursor_key(txn)),
-                         .max_bytes = read->max_bytes,
-                         .out = read->out};
-    const bool has_valid_cursor =
-        next.arrivals_after.n > 0 && next.arrivals_after.n <= MAX_GROUP_BYTES;
-
-    if (read->arrival_count < MAX_ARRIVALS || !has_valid_cursor)
-        return;
-    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next)); /* sets txn->error if it fails */
-    if (!txn->error && next.arrival_count > 0) {
-        read->arrivals = next.arrivals;
-        read->arrival_count = next.arrival_count;
-    }
-}
-
-static bool has_field_out_of_range(const jobq_journal_entry *entry)
-{
-    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
-    return entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
-           entry->group.n > MAX_GROUP_BYTES || entry->count < 0 || entry->count > INT32_MAX ||
-           entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX;
-}
-
-/* Validates and copies an entry, and removes a message's checksum from the copy. Returns false if
- * the entry is unreadable. */
-static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out)
-{
-    jobq__decoder in;
-    jobq__owner owner;
-
-    *copy_out = *entry;
-    if (has_field_out_of_range(entry))
-        return false;
-    if (entry->kind != JOBQ_JOURNAL_MESSAGE)
-        return true;
-
-    /* A message is addressed to a module of the coordinator, its "owner", which its first byte
-     * names. The valid owners are limits, schedules and flows (the three that can have timers), and
-     * the two for deferred operations (see is_deferred). */
-    in = jobq__record_open(entry->data);
-    copy_out->data = jobq__slice(in.p, in.n);
-    owner = (jobq__owner)jobq__decode_byte(&in);
-    return jobq__owner_can_have_timers(owner) || owner == JOBQ__OWNER_PUSHES ||
-           owner == JOBQ__OWNER_SIGNALS;
-}
+/* ---- listing the inputs ---------------------------------------------------------------------- */
 
 /* Returns the decoded entries at the same indexes as the inputs, so that truncate_to_one_commit can
  * measure them. A timer gives an empty entry, and an unreadable entry keeps only its data. Returns
@@ -101,12 +40,10 @@ static const jobq_journal_entry *decode_entries(jobq__txn *txn, const jobq__inpu
     if (!entries || !inputs->items)
         return NULL;
     for (size_t i = 0; i < inputs->count; i++)
-        if (!decode_entry(&inputs->items[i].entry, &entries[i]))
+        if (!jobq__journal_decode_entry(&inputs->items[i].entry, &entries[i]))
             entries[i] = (jobq_journal_entry){.data = inputs->items[i].entry.data};
     return entries;
 }
-
-/* ---- listing the inputs ---------------------------------------------------------------------- */
 
 /* Shortens the list of inputs to what one commit can handle. has_backlog then says that inputs
  * remain for the next round. */
@@ -138,7 +75,7 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
     const size_t timer_count = jobq__timers_count_due(txn, &inputs->timers);
     jobq__input *next;
 
-    read_arrivals_after_cursor(txn, &inputs->read);
+    jobq__journal_resume_at_cursor(txn, &inputs->read);
     inputs->count = timer_count + read->arrival_count + read->entry_count;
     inputs->items = next = jobq__txn_alloc(txn, inputs->count * sizeof(*next));
     if (!next)
@@ -150,14 +87,15 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
         next++->entry = read->arrivals[i];
     for (size_t i = 0; i < read->entry_count; i++)
         next++->entry = read->entries[i];
-    inputs->has_backlog = read->entry_count == MAX_ENTRIES;
+    inputs->has_backlog = read->entry_count == JOBQ__JOURNAL_PAGE;
 }
 
 static void list_set_aside_inputs(jobq__txn *txn, jobq__inputs *inputs)
 {
     inputs->items = jobq__txn_alloc(txn, JOBQ__ASIDE_PAGE * sizeof(*inputs->items));
     if (inputs->items)
-        inputs->count = jobq__aside_read(txn, &inputs->retry, inputs->items, &inputs->next_aside);
+        inputs->count =
+            jobq__aside_read(txn, inputs->retry.cursor, inputs->items, &inputs->next_aside);
 }
 
 /* Takes the "claim", the queue's lock, for claim_ms and lists the inputs. The prefetch calls only
@@ -167,10 +105,11 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
 {
     int claimed;
 
-    *out = (jobq__inputs){
-        .read = {.claim_ms = claim_ms, .max_entries = MAX_ENTRIES, .max_arrivals = MAX_ARRIVALS},
-        .timers = jobq__timers_range(txn, MAX_TIMERS)};
-    jobq__txn_prefetch(txn, arrival_cursor_key(txn));
+    *out = (jobq__inputs){.read = {.claim_ms = claim_ms,
+                                   .max_entries = JOBQ__JOURNAL_PAGE,
+                                   .max_arrivals = JOBQ__ARRIVAL_PAGE},
+                          .timers = jobq__timers_range(txn, MAX_TIMERS)};
+    jobq__journal_prefetch_cursor(txn);
     jobq__aside_prefetch(txn);
     jobq__txn_prefetch_range(txn, &out->timers);
     claimed = jobq__txn_try_claim(txn, &out->read);
@@ -236,7 +175,7 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
             jobq__timer_set(round->txn, timer);
         else
             round->timers[round->timer_count++] = timer;
-    } else if (!decode_entry(&input->entry, &entry)) {
+    } else if (!jobq__journal_decode_entry(&input->entry, &entry)) {
         return false;
     } else if (entry.kind == JOBQ_JOURNAL_ARRIVAL) {
         round->arrivals[round->arrival_count++] = entry;
@@ -247,30 +186,16 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
 }
 
 /* Makes the commit delete the first `count` inputs of an ordinary round. Also updates the time of
- * the next round and the arrival cursor. */
+ * the next round. */
 static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t count)
 {
-    const jobq_kv_read *read = &inputs->read;
-    jobq_kv_commit *commit = &txn->commit;
-    size_t timers = 0, journal_count;
+    size_t timers = 0;
 
     /* The timers are at the start of the list. Count and delete them. */
     for (; timers < count && inputs->items[timers].timer.key.p; timers++)
         jobq__txn_delete(txn, inputs->items[timers].timer.key);
     jobq__timers_reset_wake_time(txn, &inputs->timers, timers);
-
-    journal_count = count - timers; /* arrivals, followed by other entries */
-    commit->arrivals = read->arrivals;
-    commit->arrival_count =
-        journal_count < read->arrival_count ? journal_count : read->arrival_count;
-    commit->entries = read->entries;
-    commit->entry_count = journal_count - commit->arrival_count;
-
-    /* After a full page of arrivals, the next round continues with the following groups. */
-    if (commit->arrival_count == MAX_ARRIVALS)
-        jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
-    else
-        jobq__txn_delete(txn, arrival_cursor_key(txn));
+    jobq__journal_consume(txn, &inputs->read, count - timers);
 }
 
 /* Resets `round` and gives it the first `count` inputs. An input that cannot be processed gets an

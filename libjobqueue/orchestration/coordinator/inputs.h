@@ -18,7 +18,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 
-#include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/coordinator/txn/aside_retry.h"
 
 /* The inputs of one round. The transaction owns their memory, which outlasts a rollback. */
 typedef struct {

@@ -23,11 +23,11 @@
  */
 #include "orchestration/coordinator/round.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/coordinator/inputs.h"
+#include "orchestration/coordinator/txn/deliver.h"
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/flows/advance.h"
 #include "orchestration/limits/admission.h"
@@ -233,56 +233,14 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
 
 /* ---- delivering messages (step 5) ------------------------------------------------------------ */
 
-/* A job in queue A may belong to a batch that is stored in queue B, so B must be told when the job
- * ends. A commit changes only one queue. A's round therefore commits the message to a transactional
- * outbox in A (txn/outbox.h). After the commit, the round does this for each destination:
- *
- * 1. Append the messages to the destination's journal, oldest first.
- * 2. Run the destination's rounds, which process them, because that queue may have no worker.
- * 3. Delete the messages from the outbox. If step 2 could not finish, an empty message is left as a
- *    reminder. It is never delivered, but makes the sender's later rounds repeat step 2.
- *
- * Step 2 is recursive, because those rounds may send messages too. */
+/* A job in queue A may belong to a batch that is stored in queue B, so A's round sends B a message
+ * when the job ends. It then runs B's rounds as well, because B may have no worker. This is
+ * recursive, because those rounds may send messages too. */
 
 enum {
     ROUNDS_PER_DESTINATION = 4,
     MAX_NESTED_ROUNDS = 16 /* for all destinations, and for the destinations of those */
 };
-
-/* Returns the queue to which a message is addressed. The name is empty if the message's key is
- * damaged. */
-static jobq_slice destination_of(const jobq_kv *message)
-{
-    return jobq__outbox_destination_of(message->key);
-}
-
-/* Returns the number of messages that were appended to the journal. The result is negative if the
- * sender must keep them, because the append failed or a failover could undo it. */
-static int append_messages(jobq__store *store, jobq__round_params *sender, const jobq_kv *messages,
-                           size_t count)
-{
-    jobq__txn txn;
-    int rc = 0;
-
-    jobq__txn_init(&txn, store, destination_of(messages));
-    if (txn.queue.n == 0)
-        rc = jobq__error_set(JOBQ_EPROTO, "the message's key is damaged; run \"jobqueue doctor\"");
-    for (size_t i = 0; i < count; i++)
-        if (messages[i].value.n > 0) /* an empty message is only a reminder */
-            jobq__txn_append(&txn, messages[i].value);
-    txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
-    txn.commit.helps_to_drain = true; /* a store that is out of memory should still accept it */
-    if (rc == 0 && txn.commit.message_count > 0)
-        rc = jobq__txn_commit(&txn);
-    if (rc < 0)
-        jobq__format(
-            sender->warning, sizeof(sender->warning),
-            "cannot advance the flows of queue \"%.*s\" into queue \"%s\", will try again: %s",
-            (int)sender->queue.n, (const char *)sender->queue.p, (const char *)txn.queue.p,
-            jobq_error_message(jobq_error_last()));
-    jobq__txn_free(&txn);
-    return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
-}
 
 /* Returns the round of `queue` that is on the call stack, or NULL. */
 static jobq__round_params *find_enclosing_round(jobq__round_params *params, jobq_slice queue)
@@ -301,8 +259,9 @@ static jobq__round_params *outermost_round(jobq__round_params *params)
 
 /* Runs rounds for `queue`, so that it processes the messages from `sender`. Returns false if the
  * sender must try again later. */
-static bool run_destination_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
+static bool run_destination_rounds(jobq__store *store, void *user_data, jobq_slice queue)
 {
+    jobq__round_params *sender = user_data;
     jobq__round_params destination = {.queue = queue, .sender = sender};
     jobq__round_params *outermost = outermost_round(sender);
     jobq__round_params *enclosing = find_enclosing_round(sender, queue);
@@ -329,81 +288,16 @@ static bool run_destination_rounds(jobq__store *store, jobq__round_params *sende
     return false;
 }
 
-/* Delivers the messages for one destination, and adds their removal to `cleanup`. */
-static void deliver_to(jobq__txn *cleanup, jobq__round_params *sender, const jobq_kv *messages,
-                       size_t count)
+static void deliver_messages(jobq__outbox *outbox, jobq__round_params *params)
 {
-    const int appended = append_messages(cleanup->store, sender, messages, count);
-    const jobq_kv *last = &messages[count - 1];
+    jobq__outbox_delivery delivery = {.process = run_destination_rounds,
+                                      .user_data = params,
+                                      .warning = params->warning,
+                                      .warning_size = sizeof(params->warning)};
 
-    if (appended < 0) {
-        sender->unfinished = true;
-        return;
-    }
-
-    sender->added += (size_t)appended; /* the worker may also serve the destination */
-    for (const jobq_kv *message = messages; message < last; message++)
-        jobq__txn_delete(cleanup, message->key);
-    if (run_destination_rounds(cleanup->store, sender, destination_of(messages))) {
-        jobq__txn_delete(cleanup, last->key);
-        return;
-    }
-    sender->unfinished = true;
-    /* The last message becomes the empty reminder, unless it already is one. */
-    if (last->value.n > 0)
-        jobq__txn_put(cleanup, last->key, jobq__slice_text(""));
-}
-
-/* Returns the messages to deliver now, sorted by destination and then by age, or NULL if there are
- * none. It merges the old messages that earlier rounds have left (outbox->stored) into the buffer
- * of this round's new messages (outbox->written). */
-static const jobq_kv *merge_messages(jobq__outbox *outbox, jobq__round_params *sender,
-                                     size_t *count_out)
-{
-    /* If this round could not read all old messages, the new messages must not overtake the unread
-     * ones. The new messages are committed, so a later round will deliver them. */
-    if (outbox->stored.more) {
-        jobq__buf_reset(&outbox->written);
-        sender->unfinished = true;
-    }
-
-    if (outbox->stored.count > 0)
-        jobq__buf_add(&outbox->written, outbox->stored.items,
-                      outbox->stored.count * sizeof(jobq_kv));
-    sender->unfinished |= outbox->written.failed; /* out of memory */
-    if (outbox->written.n == 0 || outbox->written.failed)
-        return NULL;
-
-    *count_out = outbox->written.n / sizeof(jobq_kv);
-    qsort(outbox->written.p, *count_out, sizeof(jobq_kv), jobq__compare_kv_keys);
-    return (const void *)outbox->written.p;
-}
-
-/* Delivers the outbox, and updates the results in `sender`. A later round repeats what fails. */
-static void deliver_messages(jobq__outbox *outbox, jobq__round_params *sender)
-{
-    size_t count = 0;
-    const jobq_kv *messages = merge_messages(outbox, sender, &count);
-    jobq__txn cleanup;
-
-    if (!messages)
-        return;
-
-    /* The cleanup needs no claim. At worst, a concurrent round delivers a message a second time. */
-    jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
-    cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
-    cleanup.commit.helps_to_drain = true;
-    for (size_t start = 0, end = 0; start < count; start = end) {
-        while (end < count &&
-               jobq__slice_equal(destination_of(&messages[start]), destination_of(&messages[end])))
-            end++;
-        deliver_to(&cleanup, sender, &messages[start], end - start);
-    }
-
-    if (cleanup.commit.write_count > 0)
-        jobq__txn_commit(&cleanup);
-    jobq__txn_free(&cleanup);
-    jobq__error_clear(); /* an unreachable destination must not stop the work on this queue */
+    jobq__outbox_deliver(outbox, &delivery);
+    params->added += delivery.delivered; /* the worker may also serve the destinations */
+    params->unfinished |= delivery.unfinished;
 }
 
 /* ---- the round ------------------------------------------------------------------------------- */

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Gives fetched jobs back to the store if a pause, concurrency limit or rate limit keeps them from
+ * starting. Workers fetch such jobs because producers do not know the limits, and push jobs as
+ * ready.
+ *
+ * The job then waits in the state "blocked" until it is "admitted": counted against its limit and
+ * made ready again. Blocked jobs are kept in lists called "lanes", such as one per customer;
+ * record->group names a job's lane. A job is "held" (record->hold) if the pause or limit applies
+ * only to some jobs of its queue.
+ */
+#include "orchestration/coordinator/blocking.h"
+
+#include "config/validate.h"
+#include "util/error.h"
+
+enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
+
+/* Returns the lane to give a job when it is blocked. For a job that already has one, the result is
+ * a NULL slice, which keeps that lane. */
+static jobq_slice new_lane_if_blocked(const jobq_record *record)
+{
+    if (record->group.p)
+        return jobq__slice(NULL, 0);
+    return record->hold ? record->hold->lane : jobq__slice_text(JOBQ__DEFAULT_GROUP);
+}
+
+/* Returns what the worker stores, in place of "done" or "retry", to block a fetched job. */
+jobq__disposition jobq__block_disposition(const jobq_record *record)
+{
+    return (jobq__disposition){
+        .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = new_lane_if_blocked(record)};
+}
+
+/* Gives all fetched jobs back to the store without running them: blocks those that must wait, and
+ * requeues the others. A settlement is the request that ends one reservation. */
+int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags)
+{
+    jobq_settlement *const settlements =
+        jobq_batch_alloc(fetch->out, fetch->out->count * sizeof(*settlements));
+    jobq_settlement *next = settlements;
+    jobq_exchange exchange = {.worker = fetch->worker,
+                              .lease_ms = fetch->lease_ms,
+                              .settle = settlements,
+                              .settle_count = fetch->out->count};
+
+    if (!settlements)
+        return jobq__error_nomem();
+    for (const jobq_record *record = fetch->out->first; record; record = record->next) {
+        const bool block = jobq__job_must_block(record, queue_flags);
+
+        *next++ = (jobq_settlement){.token = record->token,
+                                    .id = record->id,
+                                    .queue = record->queue,
+                                    .op = block ? JOBQ_OP_BLOCK : JOBQ_OP_REQUEUE,
+                                    .group = new_lane_if_blocked(record),
+                                    .counters = record->counters};
+    }
+    return jobq__store_exchange(store, &exchange);
+}
+
+/* The metrics count a push when the job is first fetched, so every fetch must do this. `fence`
+ * numbers a job's deliveries. */
+static void count_pushes(jobq__metrics_buffer *metrics, jobq_slice queue,
+                         const jobq_exchange *fetch)
+{
+    for (const jobq_record *record = fetch->out->first; record; record = record->next)
+        if (record->fence == 1)
+            jobq__metrics_count_push(metrics, queue, record->enqueued_at_ms, fetch->now_ms);
+}
+
+static bool is_mostly_held(const jobq_batch *batch)
+{
+    size_t held = 0, others = 0;
+
+    for (const jobq_record *record = batch->first; record; record = record->next) {
+        if (record->hold)
+            held++;
+        else
+            others++;
+    }
+    return held > others;
+}
+
+/* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.
+ * This fetches a large batch just to block the jobs that must wait, and requeues the rest.
+ *
+ * Returns 1 if the caller should repeat the call: most jobs were held, and more of those may be in
+ * the way of jobs that could run. Otherwise returns 0 or an error code. */
+int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
+                           jobq_slice queue, jobq__metrics_buffer *metrics)
+{
+    jobq_batch batch = {0};
+    jobq_queue_status status = {0};
+    jobq_exchange fetch = {.worker = worker,
+                           .lease_ms = lease_ms,
+                           .queues = &queue,
+                           .queue_count = 1,
+                           .status = &status,
+                           .want = BLOCK_BATCH_JOBS,
+                           .want_bytes = BLOCK_BATCH_BYTES,
+                           .out = &batch};
+    int rc = jobq__store_exchange(store, &fetch);
+    bool should_repeat = false;
+
+    if (rc >= 0)
+        rc = jobq__mark_held_jobs(store, &fetch);
+    if (rc == 0 && batch.first) {
+        should_repeat = is_mostly_held(&batch);
+        count_pushes(metrics, queue, &fetch);
+        rc = jobq__return_jobs(store, &fetch, status.flags);
+    }
+    jobq__batch_free(&batch);
+    return rc < 0 ? rc : should_repeat;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Gives fetched jobs back to the store if a pause, concurrency limit or rate limit keeps them from
+ * starting. Workers fetch such jobs because producers do not know the limits, and push jobs as
+ * ready.
+ *
+ * The job then waits in the state "blocked" until it is "admitted": counted against its limit and
+ * made ready again. record->admission holds flags about this, or 0 if the job was not admitted.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
+
+#include "core/job/retry.h"
+#include "core/metrics.h"
+#include "orchestration/coordinator/hold.h"
+
+/* Whether a fetched job must be blocked instead of started. `queue_flags` (JOBQ_QUEUE_*) comes from
+ * the queue's status in the fetch. Call jobq__mark_held_jobs first, which marks a job as "held" if
+ * a pause or limit for particular jobs stops it. */
+static inline bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
+{
+    if (record->hold)
+        return true;
+    /* Under a rate limit, an admission is good for one start. A job that is delivered again after
+     * it has started needs a new one. */
+    if (record->admission)
+        return record->admission & JOBQ_ADMISSION_STARTED;
+    return queue_flags & JOBQ_QUEUE_LIMITED; /* a limit on the whole queue */
+}
+
+/* Returns the outcome that a worker must store to block such a job. It is valid as long as the
+ * record is. */
+jobq__disposition jobq__block_disposition(const jobq_record *record);
+
+/* Gives all fetched jobs back to the store: blocks those that must wait for an admission, and
+ * requeues the others. Returns 0 or an error code. */
+int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags);
+
+/* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.
+ * This fetches one large batch on behalf of `worker`, and passes it to jobq__return_jobs.
+ *
+ * Returns 1 if the caller should repeat the call: most of the jobs were held, and more of those may
+ * be in the way of jobs that could run. Otherwise returns 0 or an error code. After an error, jobs
+ * may remain reserved by `worker`. */
+int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
+                           jobq_slice queue, jobq__metrics_buffer *metrics);
+
+#endif

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pages through a queue's journal, the log of events such as "job 7 is done", and validates its
+ * entries. The reader is the coordinator: the background work on limits, schedules and flows
+ * (chains and batches), which handles one page in each transaction ("round").
+ *
+ * Entries of one kind, "arrivals", are paged separately. They say that jobs of a group, such as one
+ * customer, have begun to wait for a limit.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
+
+#include "orchestration/coordinator/txn/round.h"
+
+/* The page sizes. Each entry may change several keys, and all changes must fit into one commit
+ * (JOBQ_KV_MAX_KEYS). */
+enum { JOBQ__JOURNAL_PAGE = 500, JOBQ__ARRIVAL_PAGE = 500 };
+
+/* A stored cursor names the group at which the last round stopped reading arrivals. This adds it to
+ * the transaction's next read. */
+void jobq__journal_prefetch_cursor(jobq__txn *txn);
+/* `read` has the first page of arrivals. If that is full, replaces it by the page after the cursor,
+ * so that all groups get a turn. */
+void jobq__journal_resume_at_cursor(jobq__txn *txn, jobq_kv_read *read);
+/* Makes the commit delete the first `count` entries of `read`, counting the arrivals first, and
+ * moves the cursor. */
+void jobq__journal_consume(jobq__txn *txn, const jobq_kv_read *read, size_t count);
+
+/* Validates and copies an entry, and removes a message's checksum from the copy. Returns false if
+ * the entry is unreadable. */
+bool jobq__journal_decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out);
+
+#endif
