@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Enforces a queue's capacity, its maximum number of jobs.
+ *
+ * Counting a queue for every push would be slow. A push to a queue with a capacity therefore
+ * inserts a "size delta", a row with the number of jobs that it has added. The last count plus the
+ * deltas is an estimate of the queue's size. Compaction replaces the deltas by a new count.
+ */
+#ifndef JOBQ_DRIVER_MYSQL_CAPACITY_H
+#define JOBQ_DRIVER_MYSQL_CAPACITY_H
+
+#include "driver/mysql/store.h"
+
+/* The unused capacity of a queue during one push. */
+typedef struct {
+    jobq_slice queue;
+    int64_t remaining;
+    int64_t added;         /* jobs added by this push */
+    bool needs_compaction; /* the queue's size deltas should be compacted */
+} mysql_quota;
+
+/* These three read, fill and empty store->capacity_cache. */
+bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue);
+int jobq__mysql_load_capacities(mysql_store *store);
+void jobq__mysql_clear_capacities(mysql_store *store);
+/* Sets quota->remaining. Counts the queue's jobs if the estimate is less than `needed`. */
+int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
+/* Records quota->added as a size delta. Must run in the transaction that inserts the jobs. */
+int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
+/* These run as operations of their own. Compaction is an optimization, so errors are ignored. */
+void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
+void jobq__mysql_compact_all_deltas(mysql_store *store);
+
+#endif

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stores new jobs, for a push and for other operations that create jobs in their own transaction. A
+ * rejected job, such as a duplicate, is not an error: it only gets the reason in its `result`.
+ * Unless stated otherwise, a function returns 0 or a negative error code.
+ */
+#ifndef JOBQ_DRIVER_MYSQL_PUSH_H
+#define JOBQ_DRIVER_MYSQL_PUSH_H
+
+#include "driver/mysql/capacity.h"
+
+/* ---- inserting jobs (push.c) ----------------------------------------------------------------- */
+
+/* The jobs of one push. */
+typedef struct {
+    jobq_push *items;
+    size_t count;
+    bool fail_if_oversized; /* an oversized job is an error, and not just that item's result */
+    /* Look up each unique key before the INSERT, and report a conflict at once. Otherwise, if an
+     * application has completed the key's owner in a transaction that is still open, the INSERT
+     * waits for that transaction. */
+    bool check_keys_first;
+    mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
+    size_t quota_count;
+} mysql_push_batch;
+/* Stores the jobs, in the current transaction if there is one. After the operation, pass its result
+ * to jobq__mysql_end_push, which frees the quotas. */
+int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch);
+void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc);
+/* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
+ * current transaction. */
+int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
+
+/* Fills in the parameters of the insert_* queries. */
+enum { MYSQL_JOB_ARG_COUNT = 15 };
+void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql_arg *args);
+/* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
+ * marks the operation for a retry. Returns the error. */
+int jobq__mysql_handle_insert_error(mysql_store *store, int error);
+/* Returns the size of the largest job that a server with this max_allowed_packet can store. */
+int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
+/* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. If the id belongs to a
+ * finished job whose retention has ended, deletes that job instead. */
+int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
+
+/* ---- unique jobs (unique.c) ------------------------------------------------------------------ */
+
+/* One job at a time owns a unique key. A push can replace that owner, as in debouncing. If the
+ * owner is already running, the new job becomes its "successor", and waits for the key. */
+
+/* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
+ * the key is free. `has_capacity` says whether the queue can take another job. */
+int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity);
+/* Passes a unique key that the current transaction has released to its successor, if any. Unless
+ * next_due is NULL, lowers *next_due to the successor's due time. */
+int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due);
+/* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
+void jobq__mysql_repair_successors(mysql_store *store);
+
+#endif
