@@ -1,19 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the journal, the table of job events. Its reader is the coordinator: the code
- * that workers take turns to run in order to apply limits and to advance batches and chains
- * (doc/internals/coordination.md).
- *
- * A job that has a group, such as a tenant, is "blocked" until the coordinator admits it, that is,
- * lets it run. Its admission flags then say how it counts against the limits. A "journaled" job,
- * such as a member of a batch, is one whose end must be reported. The main kinds of entry are:
- * - an arrival: some jobs of a group have become blocked;
- * - a change: a job's admission flags have changed, or a journaled job had an event such as its
- *   end.
+ * Writes the journal, a table of job events. It is read by the coordinator, the code that workers
+ * take turns to run in order to apply limits and to advance batches and chains.
  *
  * A transaction collects its entries in store->journal and inserts them just before it commits.
- * That takes one statement for any number of jobs. The entries get their primary key (seq) while
- * the jobs are still locked, so the entries of one job are always in order.
+ * That takes one statement for any number of jobs. The entries get their primary key while the jobs
+ * are still locked, so the entries of one job are always in order.
+ *
+ * One kind of entry is merged first. An "arrival" says that a job of a group, such as a tenant, has
+ * become blocked: it waits for the group's limits. A push of 100 jobs for one tenant inserts a
+ * single arrival with the count 100.
  */
 #include <stdlib.h>
 
@@ -26,23 +22,6 @@ typedef struct {
     size_t number;         /* the order in which the entries were added */
     jobq_slice blocked_id; /* the job, if the entry reports one that has just become blocked */
 } pending_entry;
-
-/* ---- adding entries -------------------------------------------------------------------------- */
-
-int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
-                                 mysql_journal_job *out)
-{
-    enum { QUEUE, ID, GROUP, ADMISSION, JOURNALED, HEADER };
-
-    *out = (mysql_journal_job){.admission = (uint8_t)row->integer(row, first + ADMISSION),
-                               .journaled = row->integer(row, first + JOURNALED)};
-    if (!row->copy(row, first + QUEUE, &store->scratch, &out->queue) ||
-        !row->copy(row, first + ID, &store->scratch, &out->id) ||
-        !row->copy(row, first + GROUP, &store->scratch, &out->group) ||
-        !row->copy(row, first + HEADER, &store->scratch, &out->header))
-        return jobq__error_nomem();
-    return 0;
-}
 
 static size_t count_pending(const mysql_store *store)
 {
@@ -62,35 +41,6 @@ void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_
     add_pending(store, (pending_entry){.queue = queue, .entry = entry});
 }
 
-/* Reports the event of a journaled job, or new admission flags, and updates job->admission. If
- * there is neither, the coordinator has nothing to learn and no entry is added. */
-void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
-                                jobq_journal_entry change)
-{
-    const bool reports_event = job->journaled && change.event != JOBQ_JOB_EVENT_NONE;
-    jobq_journal_entry entry = {0};
-
-    if (!reports_event && change.new_admission == job->admission)
-        return;
-    if (reports_event) {
-        entry = change; /* the event with its details, such as the job's result */
-        entry.id = job->id;
-        entry.header = job->header;
-    }
-    entry.kind = JOBQ_JOURNAL_CHANGE;
-    entry.group = job->group;
-    entry.old_admission = job->admission;
-    entry.new_admission = change.new_admission;
-    jobq__mysql_journal_add(store, job->queue, entry);
-    job->admission = change.new_admission;
-}
-
-/* Reports that the job no longer counts against the limits. */
-void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *job)
-{
-    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
-}
-
 void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
                                  jobq_slice id)
 {
@@ -100,61 +50,6 @@ void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slic
         .blocked_id = id};
 
     add_pending(store, pending);
-}
-
-/* Reports that a job has become due, for example for a retry. A job with a group must pass its
- * limits again, so it loses any earlier admission and arrives as a blocked job. */
-void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
-{
-    if (!job->group.p)
-        return;
-    jobq__mysql_journal_end_admission(store, job);
-    jobq__mysql_journal_arrival(store, job->queue, job->group, job->id);
-}
-
-static void journal_dead_deleted(mysql_store *store, mysql_journal_job *job)
-{
-    jobq__mysql_journal_change(store, job,
-                               (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD_DELETED});
-}
-
-/* Calls `report` for each job that the query returns. */
-static int journal_selected(mysql_store *store, const char *sql, mysql_arg list,
-                            void (*report)(mysql_store *, mysql_journal_job *))
-{
-    jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, sql, ARGS(list), &rows);
-
-    while (rc == 0 && rows->next(rows)) {
-        mysql_journal_job job;
-
-        rc = jobq__mysql_read_journal_job(store, rows, 0, &job);
-        if (rc == 0)
-            report(store, &job);
-    }
-    return rc;
-}
-
-/* Reports an arrival for each of the jobs that is blocked now. */
-int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, size_t count)
-{
-    return journal_selected(store, SQL_BLOCKED_JOBS_GET, bytes_list_arg(ids, count),
-                            jobq__mysql_journal_available);
-}
-
-/* Locks and reports delayed jobs whose delay the caller is about to end. */
-int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count)
-{
-    return journal_selected(store, SQL_JOURNAL_JOBS_LOCK, int_list_arg(seqs, count),
-                            jobq__mysql_journal_available);
-}
-
-/* Locks and reports dead jobs that the caller is about to delete because their retention has
- * ended. */
-int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count)
-{
-    return journal_selected(store, SQL_EXPIRED_DEAD_LOCK, int_list_arg(seqs, count),
-                            journal_dead_deleted);
 }
 
 bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
@@ -167,36 +62,7 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
     return false;
 }
 
-/* ---- the order of blocked jobs --------------------------------------------------------------- */
-
-/* Blocked jobs are admitted in the order of available_at. If job A is blocked at 10:05, and the
- * server's clock is then set back to 10:00, a new job B of the same group would overtake A. This
- * function finds such jobs among `ids` and gives them their group's latest time, here 10:05. */
-static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count)
-{
-    enum { SEQ, LATEST };
-    int64_t seqs[MYSQL_MAX_BATCH], times[MYSQL_MAX_BATCH];
-    size_t count = 0;
-    jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, SQL_OVERTAKING_JOBS_GET, ARGS(bytes_list_arg(ids, id_count)),
-                                &rows);
-
-    for (; rc == 0 && count < id_count && rows->next(rows); count++) {
-        seqs[count] = rows->integer(rows, SEQ);
-        times[count] = rows->integer(rows, LATEST);
-    }
-
-    /* Consecutive jobs that get the same time share one statement. */
-    for (size_t first = 0, end = 0; first < count && rc == 0; first = end) {
-        while (end < count && times[end] == times[first])
-            end++;
-        rc = jobq__mysql_run(store, SQL_AVAILABLE_AT_SET,
-                             ARGS(int_list_arg(seqs + first, end - first), int_arg(times[first])));
-    }
-    return rc;
-}
-
-/* Calls move_behind_groups, in batches, for all jobs that this transaction has blocked. */
+/* Keeps the jobs that this transaction has blocked from overtaking older jobs of their groups. */
 static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
 {
     jobq_slice ids[MYSQL_MAX_BATCH];
@@ -207,14 +73,12 @@ static int keep_group_order(mysql_store *store, const pending_entry *pending, si
         if (pending[i].blocked_id.p)
             ids[count++] = pending[i].blocked_id;
         if (count == MYSQL_MAX_BATCH || (count > 0 && i + 1 == total)) {
-            rc = move_behind_groups(store, ids, count);
+            rc = jobq__mysql_move_behind_groups(store, ids, count);
             count = 0;
         }
     }
     return rc;
 }
-
-/* ---- writing --------------------------------------------------------------------------------- */
 
 enum { ENTRY_ARG_COUNT = 13 };
 
@@ -291,119 +155,4 @@ int jobq__mysql_flush_journal(mysql_store *store)
         set_entry_args(&pending[i], args + i * ENTRY_ARG_COUNT);
     jobq__buf_reset(&store->journal);
     return jobq__mysql_insert_rows(store, SQL_JOURNAL_ADD, args, ENTRY_ARG_COUNT, count);
-}
-
-/* Deletes the entries that the coordinator has processed. position[0] is an entry's primary key. */
-int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit)
-{
-    const size_t total = commit->entry_count + commit->arrival_count;
-    int64_t seqs[MYSQL_MAX_BATCH];
-    size_t count = 0;
-    int rc = 0;
-
-    for (size_t i = 0; i < total && rc == 0; i++) {
-        seqs[count++] = i < commit->entry_count
-                            ? commit->entries[i].position[0]
-                            : commit->arrivals[i - commit->entry_count].position[0];
-        if (count == MYSQL_MAX_BATCH || i + 1 == total) {
-            rc = jobq__mysql_run(store, SQL_JOURNAL_DELETE, ARGS(int_list_arg(seqs, count)));
-            count = 0;
-        }
-    }
-    return rc;
-}
-
-/* ---- reading --------------------------------------------------------------------------------- */
-
-/* SQL_JOURNAL_GET has the columns of jobq__sql_read_entry, and then the size of the data. */
-enum { ENTRY_KIND = 1, ENTRY_DATA_SIZE = 12 };
-
-int jobq__mysql_fail_and_retry_read(mysql_store *store)
-{
-    store->should_retry = true;
-    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
-                                  "mysql: the coordinator's data kept changing while it was read");
-}
-
-/* Fills in the `data` of the request's entries that have the primary keys `seqs`. */
-static int read_large_data(mysql_store *store, jobq_kv_read *request, const int64_t *seqs,
-                           size_t count)
-{
-    enum { SEQ, DATA };
-    size_t missing = count;
-    jobq__sql_rows *rows;
-    const int rc =
-        jobq__mysql_select(store, SQL_JOURNAL_DATA_GET, ARGS(int_list_arg(seqs, count)), &rows);
-
-    if (rc < 0)
-        return rc;
-    for (; rows->next(rows); missing--)
-        for (size_t i = 0; i < request->entry_count; i++)
-            if (request->entries[i].position[0] == rows->integer(rows, SEQ) &&
-                !rows->copy(rows, DATA, request->out, &request->entries[i].data))
-                return jobq__error_nomem();
-    /* A missing row means that another process has deleted the entry since the first query. */
-    return missing > 0 ? jobq__mysql_fail_and_retry_read(store) : 0;
-}
-
-/* `bytes` is the size of the entries so far. The first entry is accepted whatever its size. */
-static bool has_room_for_entry(const jobq_kv_read *request, size_t bytes)
-{
-    return request->entry_count < request->max_entries &&
-           (bytes == 0 || bytes < request->max_bytes);
-}
-
-/* Divides the rows of SQL_JOURNAL_GET between request->arrivals and request->entries, and drops the
- * rows beyond the request's limits. If an entry's data, such as a job's result, is large, its row
- * has only the size. A second query fetches the omitted data, so that none is sent in vain. */
-static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *request)
-{
-    int64_t omitted_seqs[JOBQ_KV_MAX_ITEMS];
-    size_t omitted_count = 0, bytes = 0;
-    int rc = 0;
-
-    while (rc == 0 && rows->next(rows)) {
-        const size_t data_size = (size_t)rows->integer(rows, ENTRY_DATA_SIZE);
-
-        if (rows->integer(rows, ENTRY_KIND) == JOBQ_JOURNAL_ARRIVAL) {
-            if (request->arrival_count < request->max_arrivals)
-                rc = jobq__sql_read_entry(rows, request->out,
-                                          &request->arrivals[request->arrival_count++]);
-        } else if (has_room_for_entry(request, bytes)) {
-            jobq_journal_entry *entry = &request->entries[request->entry_count++];
-
-            rc = jobq__sql_read_entry(rows, request->out, entry);
-            bytes += entry->header.n + data_size;
-            if (data_size > entry->data.n)
-                omitted_seqs[omitted_count++] = entry->position[0];
-        }
-        if (rc == 0 && omitted_count == JOBQ_KV_MAX_ITEMS) {
-            rc = read_large_data(store, request, omitted_seqs, omitted_count);
-            omitted_count = 0;
-        }
-    }
-    if (rc == 0 && omitted_count > 0)
-        rc = read_large_data(store, request, omitted_seqs, omitted_count);
-    return rc;
-}
-
-int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request)
-{
-    const jobq_slice after_group =
-        request->arrivals_after.p ? request->arrivals_after : jobq__slice("", 0);
-    jobq__sql_rows *rows;
-    int rc;
-
-    if (request->max_entries == 0 && request->max_arrivals == 0)
-        return 0;
-    request->entries = jobq_batch_alloc(
-        request->out, (request->max_entries + request->max_arrivals) * sizeof(*request->entries));
-    if (!request->entries)
-        return jobq__error_nomem();
-    request->arrivals = request->entries + request->max_entries;
-    rc = jobq__mysql_select(store, SQL_JOURNAL_GET,
-                            ARGS(bytes_arg(request->queue), int_arg((int64_t)request->max_entries),
-                                 int_arg((int64_t)request->max_arrivals), bytes_arg(after_group)),
-                            &rows);
-    return rc ? rc : read_entries(store, rows, request);
 }

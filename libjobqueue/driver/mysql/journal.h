@@ -14,6 +14,20 @@
 
 #include "driver/mysql/store.h"
 
+/* ---- adding entries (journal.c) -------------------------------------------------------------- */
+
+/* These add entries to the current transaction. The slices must stay valid until its commit, which
+ * also reports a failed allocation. The job's row must be locked. */
+void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry);
+/* Reports that a job has become blocked. */
+void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
+                                 jobq_slice id);
+/* Whether the current transaction has entries for the queue that are not flushed (inserted) yet. */
+bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
+int jobq__mysql_flush_journal(mysql_store *store);
+
+/* ---- the entries for a change to a job (journal_jobs.c) -------------------------------------- */
+
 /* What the journal needs to know about a job. The slices are in store->scratch. */
 typedef struct {
     jobq_slice queue, id, group, header;
@@ -24,9 +38,6 @@ typedef struct {
 int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
                                  mysql_journal_job *out);
 
-/* These add entries to the current transaction. The slices must stay valid until its commit, which
- * also reports a failed allocation. The job's row must be locked. */
-void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry);
 /* Reports up to two things about the job:
  * - change.event, such as its end, if the job is `journaled`;
  * - change.new_admission, if that differs from job->admission, which is then updated. */
@@ -34,9 +45,6 @@ void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change);
 /* Reports that the job no longer counts against the limits of its group. */
 void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *job);
-/* Reports that a job has become blocked. */
-void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
-                                 jobq_slice id);
 /* Reports that a job is due, for example for its retry. A job with a group must then pass its
  * limits again, so it loses its admission and becomes blocked. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
@@ -48,9 +56,8 @@ int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, si
 int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count);
 int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count);
 
-/* Whether the current transaction has entries for the queue that are not flushed (inserted) yet. */
-bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
-int jobq__mysql_flush_journal(mysql_store *store);
+/* ---- reading (journal_read.c) ---------------------------------------------------------------- */
+
 /* These read entries for the coordinator, and delete the entries that it has processed. */
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request);
 int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit);

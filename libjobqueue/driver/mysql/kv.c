@@ -5,7 +5,7 @@
  * 1. Take the queue's claim, a lock that expires. It is stored in a row, so no transaction stays
  *    open while the coordinator computes.
  * 2. Read the requested keys and key ranges of its state. Further queries fetch large values.
- * 3. Read the job events that it has not processed yet (journal.c).
+ * 3. Read the job events that it has not processed yet (journal_read.c).
  *
  * kv_commit.c stores the outcome.
  */

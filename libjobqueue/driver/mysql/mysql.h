@@ -47,8 +47,10 @@ int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's pri
  * the job. The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
-/* ---- jobs that wait for limits (lanes.c) ----------------------------------------------------- */
+/* ---- jobs that wait for limits (admit.c, blocked_order.c, lanes.c) --------------------------- */
 
+/* Keeps up to MYSQL_MAX_BATCH jobs that have just begun to wait from overtaking older ones. */
+int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count);
 /* Jobs that wait for different limits are kept in separate waiting lines, called lanes. This moves
  * jobs between lanes in the current transaction, and skips those that are locked or changed. */
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,

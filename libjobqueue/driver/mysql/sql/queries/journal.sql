@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes and reads the journal (journal.c), a table of job events. The coordinator, the code that
+-- Writes and reads the journal (journal.h), a table of job events. The coordinator, the code that
 -- applies limits and advances chains and batches, reads the entries, acts on them and deletes them.
 --
 -- For example, the jobs of the group "acme" have a concurrency limit, so they start as "blocked". A
