@@ -49,6 +49,8 @@ int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
 /* ---- jobs that wait for limits (admit.c, blocked_order.c, lanes.c) --------------------------- */
 
+/* Makes the waiting jobs ready that commit->admissions asks for, in the current transaction. */
+int jobq__mysql_admit(mysql_store *store, const jobq_kv_commit *commit);
 /* Keeps up to MYSQL_MAX_BATCH jobs that have just begun to wait from overtaking older ones. */
 int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count);
 /* Jobs that wait for different limits are kept in separate waiting lines, called lanes. This moves
