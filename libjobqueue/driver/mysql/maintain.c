@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
- * lease has expired ready again (rescue), and deletes jobs whose retention has ended. Locked rows
+ * lease has expired ready again (rescue.c), and deletes jobs whose retention has ended. Locked rows
  * are left for the next call. If nothing is due, nothing is written. `seq` is a job's primary key.
  *
  * The journal is a table of job events, from which the library applies limits and advances batches
@@ -52,9 +52,14 @@ static const maintenance_step purge_workers = {
     .change_sql = {SQL_OLD_WORKERS_DELETE},
 };
 
+static size_t max_handled(const jobq_maintenance *params)
+{
+    return params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH;
+}
+
 static size_t remaining_limit(const jobq_maintenance *params)
 {
-    return (params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH) - params->handled;
+    return max_handled(params) - params->handled;
 }
 
 /* Locks up to `limit` due rows, stores their primary keys in `keys`, and writes their journal
@@ -103,149 +108,6 @@ static int run_step(mysql_store *store, jobq_maintenance *params, const maintena
     return rc;
 }
 
-/* ---- expired workers ------------------------------------------------------------------------- */
-
-typedef struct {
-    int64_t key;            /* jobqueue_worker.worker */
-    jobq_slice running;     /* a jobq_lease_token for each job that it had started */
-    jobq_slice crash_entry; /* the history entry for its crashed jobs; absent = none */
-} expired_worker;
-
-/* Builds the entry that records a crash in a job's history of attempts. The caller has encoded all
- * of it except the worker's id, which goes in the middle. Returns a NULL slice if out of memory. */
-static jobq_slice build_crash_entry(mysql_store *store, const jobq_maintenance *params,
-                                    jobq_slice worker_id)
-{
-    jobq__buf entry = {0};
-    jobq_slice copy = {0};
-
-    jobq__buf_add(&entry, params->crash_entry_head.p, params->crash_entry_head.n);
-    jobq__buf_addc(&entry, (char)worker_id.n);
-    jobq__buf_add(&entry, worker_id.p, worker_id.n);
-    jobq__buf_add(&entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
-    if (!entry.failed)
-        copy = jobq_batch_copy(&store->scratch, entry.p, entry.n);
-    jobq__buf_free(&entry);
-    return copy;
-}
-
-/* Locks the worker's record and fills in the rest of `worker`. Returns 1, 0 if the record is locked
- * elsewhere or no longer expired, or an error. The query needs the server's start time because
- * after a restart, every worker gets one lease period to reconnect. */
-static int lock_and_read_worker(mysql_store *store, const jobq_maintenance *params,
-                                expired_worker *worker)
-{
-    enum { RUNNING, ID };
-    jobq__sql_rows *row;
-    jobq_slice id;
-    const int rc =
-        jobq__mysql_select_row(store, SQL_EXPIRED_WORKER_LOCK,
-                               ARGS(int_arg(store->server_start_ms), int_arg(worker->key)), &row);
-
-    if (rc <= 0)
-        return rc;
-    if (!row->copy(row, RUNNING, &store->scratch, &worker->running) ||
-        !row->copy(row, ID, &store->scratch, &id))
-        return jobq__error_nomem();
-    if (!params->crash_entry_head.p) /* the caller wants no history entries */
-        return 1;
-    worker->crash_entry = build_crash_entry(store, params, id);
-    return worker->crash_entry.p ? 1 : jobq__error_nomem();
-}
-
-/* A job's primary key (seq) and a random number (nonce) identify one reservation of it. */
-static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce)
-{
-    const jobq_lease_token *tokens = worker->running.p;
-
-    for (size_t i = 0; i < worker->running.n / sizeof(*tokens); i++)
-        if (jobq__sql_token_seq(tokens[i]) == seq && jobq__sql_token_nonce(tokens[i]) == nonce)
-            return true;
-    return false;
-}
-
-/* Makes an expired worker's jobs ready again. A job that the worker had reported as running counts
- * as a crash. Any other job counts as a "stall", which uses up no attempt. A job might kill every
- * worker before the start is reported, so stalls_per_crash consecutive stalls count as one crash.
- * Returns the number of jobs, or an error. */
-static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
-                       const expired_worker *worker)
-{
-    enum { SEQ, NONCE, STALLS, HISTORY };
-    const mysql_arg key = int_arg(worker->key), limit = int_arg((int64_t)remaining_limit(params));
-    int64_t stalled[MYSQL_MAX_BATCH];
-    size_t stalled_count = 0;
-    jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, SQL_WORKER_JOBS_LOCK, ARGS(key, limit), &rows);
-    int count = 0;
-
-    for (; rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows); count++) {
-        const int64_t seq = rows->integer(rows, SEQ);
-        const int64_t stalls = saturating_increment(rows->integer(rows, STALLS));
-        const bool stalled_too_often =
-            params->stalls_per_crash > 0 && stalls >= params->stalls_per_crash;
-        const bool has_crashed =
-            was_running(worker, seq, rows->integer(rows, NONCE)) || stalled_too_often;
-        jobq_slice history;
-
-        if (!has_crashed) {
-            stalled[stalled_count++] = seq;
-            continue;
-        }
-        if (!rows->copy(rows, HISTORY, &store->scratch, &history) ||
-            jobq__mysql_append_history(store, &history, worker->crash_entry) < 0)
-            return jobq__error_nomem();
-        rc = jobq__mysql_run(store, SQL_CRASHED_JOB_RESCUE, ARGS(int_arg(seq), bytes_arg(history)));
-    }
-    if (rc == 0 && stalled_count)
-        rc = jobq__mysql_run(store, SQL_STALLED_JOBS_RESCUE,
-                             ARGS(int_list_arg(stalled, stalled_count)));
-    /* If the worker is alive after all, the flag tells it that it has lost its jobs. */
-    if (rc == 0 && count)
-        rc = jobq__mysql_run(store, SQL_WORKER_FLAG_RESCUED, ARGS(key));
-    return rc ? rc : count;
-}
-
-static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t key)
-{
-    expired_worker worker = {.key = key};
-    int rc = jobq__mysql_begin(store), locked, count;
-
-    if (rc < 0)
-        return rc;
-    locked = lock_and_read_worker(store, params, &worker);
-    if (locked < 0)
-        return locked;
-    count = locked ? rescue_jobs(store, params, &worker) : 0;
-    if (count < 0)
-        return count;
-
-    rc = jobq__mysql_commit(store);
-    if (rc == 0)
-        params->handled += (size_t)count;
-    return rc;
-}
-
-/* Rescues the jobs of each expired worker, in the order of the workers' keys. */
-static int rescue_expired_workers(mysql_store *store, jobq_maintenance *params)
-{
-    int64_t previous_key = 0;
-    int rc = 0;
-
-    while (rc == 0 && remaining_limit(params) > 0) {
-        int64_t key = 0;
-        const int found = jobq__mysql_select_ints(
-            store, SQL_EXPIRED_WORKER_NEXT,
-            ARGS(int_arg(store->server_start_ms), int_arg(previous_key)), &key, 1);
-
-        if (found <= 0)
-            return found;
-        rc = rescue_worker(store, params, key);
-        previous_key = key;
-    }
-    return rc;
-}
-
 /* Deletes the records of long-expired workers. Starts a transaction only if there are any. */
 static int purge_old_workers(mysql_store *store, jobq_maintenance *params)
 {
@@ -254,8 +116,6 @@ static int purge_old_workers(mysql_store *store, jobq_maintenance *params)
 
     return found > 0 ? run_step(store, params, &purge_workers) : found;
 }
-
-/* ---- running the steps ----------------------------------------------------------------------- */
 
 /* Sets params->now_ms, and params->next_due_ms to when maintenance next has work (0 = never). */
 static int read_next_due(mysql_store *store, jobq_maintenance *params)
@@ -290,7 +150,7 @@ static int maintain(mysql_store *store, void *context)
         return rc;
     rc = run_step(store, params, &promote_due);
     if (rc == 0 && params->allow_rescue) {
-        rc = rescue_expired_workers(store, params);
+        rc = jobq__mysql_rescue_expired(store, params, max_handled(params));
         rc = rc ? rc : purge_old_workers(store, params);
     }
     rc = rc ? rc : run_step(store, params, &purge_done);

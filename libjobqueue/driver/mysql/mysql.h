@@ -58,11 +58,14 @@ int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, si
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
-/* ---- workers and the history of attempts (lease.c, history.c) -------------------------------- */
+/* ---- workers and the history of attempts (lease.c, rescue.c, history.c) ---------------------- */
 
 /* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status);
+/* Makes the jobs of workers whose lease has expired ready again. Counts them in params->handled,
+ * and stops when that reaches max_handled, which must not exceed MYSQL_MAX_BATCH. */
+int jobq__mysql_rescue_expired(mysql_store *store, jobq_maintenance *params, size_t max_handled);
 
 /* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
  * store->scratch. Without an entry, *history becomes NULL, which the queries treat as unchanged. */

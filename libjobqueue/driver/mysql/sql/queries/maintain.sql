@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The queries of the periodic maintenance (maintain.c), which:
+-- The queries of the periodic maintenance (maintain.c, rescue.c), which:
 --
 -- 1. makes delayed jobs ready when they are due ("promotes" them);
 -- 2. deletes done and dead jobs whose retention has ended;
