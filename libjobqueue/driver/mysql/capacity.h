@@ -31,4 +31,22 @@ int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
+/* The quotas of one push, for those of its queues that have a capacity (quotas.c). */
+typedef struct {
+    mysql_quota *list;
+    size_t count;
+} mysql_quotas;
+
+/* Adds the queue's quota, unless it is in the list. job_count is the size of the whole push. */
+int jobq__mysql_quotas_read(mysql_store *store, mysql_quotas *quotas, jobq_slice queue,
+                            size_t job_count);
+/* Whether job_count more jobs fit into the queue. */
+bool jobq__mysql_quotas_allow(const mysql_quotas *quotas, jobq_slice queue, size_t job_count);
+/* Counts the item against its queue's quota, if its result says that it has added a job. */
+void jobq__mysql_quotas_charge(mysql_quotas *quotas, const jobq_push *item);
+/* Records a size delta for each queue. */
+int jobq__mysql_quotas_save(mysql_store *store, const mysql_quotas *quotas);
+/* After the push's transaction, runs the compactions that are needed, and frees the list. */
+void jobq__mysql_quotas_finish(mysql_store *store, mysql_quotas *quotas, bool push_succeeded);
+
 #endif

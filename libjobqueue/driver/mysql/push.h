@@ -20,8 +20,7 @@ typedef struct {
      * application has completed the key's owner in a transaction that is still open, the INSERT
      * waits for that transaction. */
     bool check_keys_first;
-    mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
-    size_t quota_count;
+    mysql_quotas quotas;
 } mysql_push_batch;
 /* Stores the jobs, in the current transaction if there is one. After the operation, pass its result
  * to jobq__mysql_end_push, which frees the quotas. */
@@ -31,6 +30,8 @@ void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc);
  * current transaction. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
 
+/* Stores all of the items or none. Returns JOBQ_EEXISTS if an id or a unique key is in use. */
+int jobq__mysql_insert_jobs(mysql_store *store, jobq_push *items, size_t count);
 /* Fills in the parameters of the insert_* queries. */
 enum { MYSQL_JOB_ARG_COUNT = 15 };
 void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql_arg *args);
@@ -39,11 +40,21 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 int jobq__mysql_handle_insert_error(mysql_store *store, int error);
 /* Returns the size of the largest job that a server with this max_allowed_packet can store. */
 int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
+
+/* ---- ids and unique keys that are in use (push_conflict.c) ----------------------------------- */
+
+/* How often an INSERT is tried if the job that it conflicts with keeps disappearing. */
+enum { MYSQL_MAX_CONFLICT_ATTEMPTS = 5 };
+
 /* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. If the id belongs to a
  * finished job whose retention has ended, deletes that job instead. */
 int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
+/* If another job has the item's id or unique key, sets the item's result and returns 1. */
+int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item);
+/* Pushes an item with on_duplicate=replace. `has_room`: its queue can take another job. */
+int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room);
 
-/* ---- unique jobs (unique.c) ------------------------------------------------------------------ */
+/* ---- unique jobs (unique.c, successor.c) ----------------------------------------------------- */
 
 /* One job at a time owns a unique key. A push can replace that owner, as in debouncing. If the
  * owner is already running, the new job becomes its "successor", and waits for the key. */

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts new jobs, and finds out why an INSERT hit a duplicate key (push.c). insert_jobs can store
+-- Inserts new jobs, and finds out why an INSERT hit a duplicate key (push.h). insert_jobs can store
 -- any job. The two statements after it are cheaper forms for the most common kind of job.
 --
 -- The row in [brackets] is repeated for each job. Within a row, a column name stands for the value
