@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the outcomes of reserved jobs, for settle.c. There are two paths:
+-- Stores the outcomes of reserved jobs, for settle*.c. There are two paths:
 --
 -- 1. Jobs that are simply deleted or put back take one statement (complete_*, requeue_list*).
 -- 2. Other jobs are locked with settled_jobs_lock, and then changed by the statements after it.
@@ -65,7 +65,7 @@ WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
 UPDATE {jobs_locked_nowait} SET {requeue}, nonce = 0;
 
 -- name: settled_jobs_lock
--- Locks and reads jobs, so that settle.c can check their worker and nonce. The statements below
+-- Locks and reads jobs, so that the caller can check their worker and nonce. The statements below
 -- rely on that check. The other columns show what else the outcome requires, such as passing on a
 -- unique key, or logging the job's end for its batch or limit (journal_columns).
 -- params: seqs
@@ -87,7 +87,7 @@ failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls
 snoozes = :snoozes, snoozed_since = :snoozed_since, snoozed_for = :snoozed_for,
 suspensions = :suspensions
 
--- settle.c passes the same argument list to all queries named jobs_*, so their `params` lines
+-- The caller passes the same argument list to all queries named jobs_*, so their `params` lines
 -- include parameters that they do not use.
 
 -- name: jobs_start

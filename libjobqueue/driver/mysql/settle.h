@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parts of settling jobs individually. A settlement is what a worker reports about a job that
+ * it has reserved, such as that it is done or must be retried. settle.c uses these functions for
+ * settlements that need more than deleting or requeuing the job. All run in the caller's
+ * transaction, and an int result is 0 or a negative error code.
+ */
+#ifndef JOBQ_DRIVER_MYSQL_SETTLE_H
+#define JOBQ_DRIVER_MYSQL_SETTLE_H
+
+#include "driver/mysql/mysql.h"
+
+/* Applies the settlements in order, and sets the `result` of each (settle_each.c). `worker` is the
+ * key of the worker's record. If a job that waited for a unique key gets it, *next_due is lowered
+ * to that job's due time. */
+int jobq__mysql_settle_each(mysql_store *store, jobq_settlement *const *settlements, size_t count,
+                            int64_t worker, int64_t *next_due);
+
+/* Reports a settlement to the job's limits, batch or chain (settle_journal.c). */
+void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
+                                    mysql_journal_job *job, bool is_cancelled,
+                                    int64_t retry_delay_ms);
+
+/* A framework can give a retry a new payload, priority and group. */
+static inline bool has_new_payload(const jobq_settlement *settlement)
+{
+    return settlement->body.p != NULL;
+}
+
+/* The most jobs in a statement that has a list of values for each column. The server searches those
+ * lists once for each job, so the cost grows quadratically. */
+enum { MAX_JOBS_WITH_DATA = 64 };
+
+/* An UPDATE or DELETE that collects adjacent settlements of the same kind (settle_statement.c). */
+typedef struct {
+    const jobq_settlement *last; /* has the values that are the same for all jobs */
+    size_t count;
+    int64_t *seqs; /* the jobs' primary keys; the caller provides room for all settlements */
+                   /* Only for statements that store different values for each job. */
+    jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
+    jobq_slice histories[MAX_JOBS_WITH_DATA];
+    int64_t delays[MAX_JOBS_WITH_DATA];
+} shared_statement;
+
+/* Adds the job `seq`, whose earlier attempts are `history`. This may execute the statement. */
+int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
+                           const jobq_settlement *settlement, int64_t seq, jobq_slice history,
+                           int64_t retry_delay_ms);
+/* Executes the statement, unless it has no jobs, and empties it. */
+int jobq__mysql_shared_flush(mysql_store *store, shared_statement *shared);
+
+#endif

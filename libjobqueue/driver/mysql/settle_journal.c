@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Turns a settlement, which is what a worker reports about a reserved job, into entries of the
+ * journal. That is the table of job events from which workers later advance batches and chains, and
+ * free the slots of concurrency limits.
+ *
+ * A job that a limit has allowed to run has "admission" flags, which say that it occupies a slot.
+ * An entry carries the job's new flags, and 0 frees the slot.
+ */
+#include "driver/mysql/settle.h"
+
+/* DONE and DEAD leave new_admission at 0. */
+static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
+                                            const mysql_journal_job *job, bool is_cancelled)
+{
+    jobq_journal_entry entry = {.new_admission = job->admission};
+
+    if (settlement->op == JOBQ_OP_DONE)
+        return (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE,
+                                    .data = settlement->stored_result};
+    if (settlement->op == JOBQ_OP_DEAD)
+        return (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD,
+                                    .reason =
+                                        is_cancelled ? JOBQ_REASON_CANCELLED : settlement->reason};
+
+    /* A retry frees its slot, but keeps ORDERED: if its group runs in strict order, later jobs must
+     * not overtake it during the delay. */
+    if (settlement->op == JOBQ_OP_RETRY)
+        entry.new_admission &= JOBQ_ADMISSION_ORDERED;
+    else if (settlement->op == JOBQ_OP_STARTED && job->admission)
+        entry.new_admission |= JOBQ_ADMISSION_STARTED;
+    return entry;
+}
+
+/* Reports a settlement in the journal. Limits apply to a group of jobs, such as one customer's, so
+ * a job that moves to another group first frees its slot in the old group. BLOCK sends a job back
+ * to wait for a limit, so it needs a new slot, as does a retry without a delay. */
+void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
+                                    mysql_journal_job *job, bool is_cancelled,
+                                    int64_t retry_delay_ms)
+{
+    const bool changes_group =
+        (settlement->op == JOBQ_OP_BLOCK || has_new_payload(settlement)) && settlement->group.p;
+    const bool needs_new_slot_now =
+        settlement->op == JOBQ_OP_BLOCK || (settlement->op == JOBQ_OP_RETRY && retry_delay_ms == 0);
+
+    if (changes_group) {
+        jobq__mysql_journal_end_admission(store, job);
+        job->group = settlement->group;
+    }
+    if (needs_new_slot_now)
+        jobq__mysql_journal_available(store, job);
+    else
+        jobq__mysql_journal_change(store, job, journal_entry_for(settlement, job, is_cancelled));
+}
