@@ -35,6 +35,13 @@ embed() {
     [ "$output" = "#define SQL_EXAMPLE \"SELECT 4, -15, 20, 'state = 3'\"" ]
 }
 
+@test "an include provides the fragments of another file, but not its queries" {
+    embed '-- fragment: one' '1' '-- name: other' 'SELECT 2;'
+    mv "$LIBRARY"/driver/sqlite/sql/queries/{example,other}.sql
+    run -0 embed '-- include: other.sql' '-- name: example' 'SELECT {one};'
+    [ "$output" = '#define SQL_EXAMPLE "SELECT 1"' ]
+}
+
 @test "SQL cannot define a C constant again" {
     run -1 embed '-- constant: DEAD = 4'
     [[ $output == *'example.sql:1: DEAD is already defined' ]]

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/schema.sql.inc"
+#include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
 
 enum { DEFAULT_PORT = 3306 };

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/schema.sql.inc"
+#include "driver/mysql/sql/queries/session.sql.inc"
 
 enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
 enum { DEFAULT_MAX_PAYLOAD = 1 << 20, JOB_METADATA_BYTES = 1024, MIN_LOCK_WAIT_S = 5 };

@@ -14,7 +14,8 @@
 #define JOBQ_DRIVER_MYSQL_EXCHANGE_H
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/exchange.sql.inc"
+#include "driver/mysql/sql/queries/fast_path.sql.inc"
+#include "driver/mysql/sql/queries/reserve.sql.inc"
 
 /* ---- reading reserved jobs, for both paths (reserve.c) --------------------------------------- */
 

@@ -2,7 +2,7 @@
  *
  * The fast path for a small exchange on MariaDB. An exchange is the call in which a worker settles
  * its finished jobs (records their outcomes) and reserves new ones. Here it takes one round trip: a
- * compound statement (fast_exchange in sql/queries/exchange.sql) does everything and commits.
+ * compound statement (fast_exchange in sql/queries/fast_path.sql) does everything and commits.
  *
  * The statement has one of three results:
  * - SQL_FAST_PATH_OK: it has committed.

@@ -9,7 +9,10 @@
 #include <jobqueue/inspect.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/find.sql.inc"
 #include "driver/mysql/sql/queries/list.sql.inc"
+#include "driver/mysql/sql/queries/list_blocked.sql.inc"
+#include "driver/mysql/sql/queries/list_dead.sql.inc"
 
 /* The forms. KEYS_ONLY omits the payload, error, history and result. WITHOUT_LARGE omits only a
  * large body or result. */

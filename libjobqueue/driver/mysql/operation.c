@@ -16,7 +16,7 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/schema.sql.inc"
+#include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 

@@ -16,6 +16,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/exchange.h"
+#include "driver/mysql/sql/queries/watch.sql.inc"
 #include "util/rng.h"
 
 enum { BODIES_PER_QUERY = 16 };

@@ -12,7 +12,7 @@
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/schema.sql.inc"
+#include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
 
 /* Requires MariaDB 10.6 or MySQL 8. Some servers put an old version in front for old clients:

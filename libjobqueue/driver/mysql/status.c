@@ -12,7 +12,7 @@
  * - If the exchange asks for them, there is a "coordinator row" for each queue, which says when to
  *   run its coordinator. These rows go into the array exchange->status.
  *
- * The queries (sql/queries/exchange.sql) take the queue names twice: as an SQL list to look for
+ * The queries (sql/queries/status.sql) take the queue names twice: as an SQL list to look for
  * ready jobs, and as a JSON array from which they make one row per queue.
  *
  * A read-only server returns SQL_CONTROL_READ_ONLY as its control version, so that idle workers
@@ -20,7 +20,7 @@
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/exchange.sql.inc"
+#include "driver/mysql/sql/queries/status.sql.inc"
 
 /* Formats names as a JSON array of hexadecimal strings, so that one parameter can hold any number
  * of them. For example, the queues a and bc become ["61","6263"]. */

@@ -11,7 +11,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/schema.sql.inc"
+#include "driver/mysql/sql/queries/tx_statement.sql.inc"
 #include "driver/output.h"
 
 /* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With

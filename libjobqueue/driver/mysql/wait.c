@@ -12,7 +12,7 @@
 #include <poll.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/exchange.sql.inc"
+#include "driver/mysql/sql/queries/status.sql.inc"
 #include "util/clock.h"
 #include "util/platform.h"
 

@@ -12,7 +12,7 @@
 #include "driver/watch.h"
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/exchange.sql.inc"
+#include "driver/mysql/sql/queries/watch.sql.inc"
 
 enum {
     PAGED_SOURCES = SQL_SOURCE_UNPAGED, /* the three sources are numbered below this value */

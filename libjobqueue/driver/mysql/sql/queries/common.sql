@@ -8,7 +8,8 @@
 -- - :x is a parameter. C passes them in the order of the "params" lines. A parameter can be a list,
 --   as in IN (:ids).
 -- - {X} is a constant, defined in SQL or as JOBQ_X in a C header.
--- - {x} or {x(arguments)} inserts the SQL of "fragment: x", from the same file or this one.
+-- - {x} or {x(arguments)} inserts the SQL of "fragment: x", from the same file, from this one, or
+--   from a file that is named in an "include:" line.
 -- - A section in [brackets] is repeated for each row or list element (client/client.h).
 --
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.

@@ -1,68 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looks up a job by id, and lists the jobs of one state a page at a time (list.c).
+-- Lists the jobs of one state, a page at a time. Blocked and dead jobs are in list_blocked.sql and
+-- list_dead.sql.
 --
--- The file has three parts: the columns of a job, the lookup, and the listings.
---
--- {UPPER_CASE} is a constant, and {lower_case} inserts a fragment of this file or common.sql. These
--- columns decide what is listed (../schema.sql describes all):
---
---     seq              the primary key
---     state_or_worker  a STATE_* constant, or the key of the worker that has reserved the job
---     block_key        empty unless the job is "blocked": it waits for a rate or concurrency limit
---     rank             the priority as a sort key: 1, 3, ... 19 for the priorities 9 to 0. A job
---                      that a limit has let through goes first, with the even number below.
---
--- Most listings use the index jobqueue_job_state: (state_or_worker, queue, block_key, rank,
--- available_at, seq). The fragment in_queue fixes its second and third column.
-
--- ---- the columns of a job -----------------------------------------------------------------------
-
--- fragment: job_columns(header, body, error, history, result, omitted_bytes)
--- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
--- are reported as ready, even before maintenance has moved them.
-j.queue,
-IF(w.worker IS NULL, {unreserved_state}, {RESERVED}), -- the state; `w` is from join_live_worker
-j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
-j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
-{header}, {body}, {error}, {history}, {result},
--- When a finished job will be deleted.
-CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
-                       WHEN {STATE_DEAD} THEN j.keep_until END,
-j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
--- Whether the job owns its unique key, or is the "successor" that waits for it.
-CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER}
-                 WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR} END,
-j.block_key = j.group_name, -- whether it goes ahead of its group (see "blocked jobs" below)
-j.has_attachments, j.awaited, j.seq, {omitted_bytes}
-
--- fragment: columns_without_large
--- Leaves out a large body or result, and reports the size of the omitted body.
-{job_columns(j.header, IF(LENGTH(j.body) > {LARGE_BYTES}, NULL, j.body), j.error, j.history,
-    IF(j.state_or_worker = {STATE_DONE} AND LENGTH(j.result) > {LARGE_BYTES}, NULL, j.result),
-    IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
-
--- fragment: join_live_worker
--- `w` is NULL unless a worker with a valid lease has reserved the job. lease_expiry uses
--- :server_start, because every worker gets time to reconnect after the server restarts.
-LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
-
--- ---- looking up one job -------------------------------------------------------------------------
-
--- name: job_find
--- params: server_start, id, queue
-SELECT {job_columns(j.header, j.body, j.error, j.history, j.result, 0)}
-FROM jobqueue_job j {join_live_worker}
-WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
-
--- name: job_find_without_large
--- params: server_start, id, queue
-SELECT {columns_without_large}
-FROM jobqueue_job j {join_live_worker}
-WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
-
--- ---- the parts of every listing -----------------------------------------------------------------
-
 -- list.c builds a listing from a page_select* clause and the page_from_* clause of a state:
 --
 --     SELECT <job columns>, <sort key>
@@ -73,6 +13,20 @@ WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 -- of the previous page's last job.
 --
 -- list.c passes parameters by position, so a clause may declare some that it does not use.
+--
+-- Most listings use the index jobqueue_job_state, whose columns are:
+--
+--     state_or_worker   a STATE_* constant, or the key of the worker that has reserved the job
+--     queue, block_key  both fixed by the fragment in_queue
+--     rank              1, 3, ... 19 for the priorities 9 to 0. A job that a limit has let
+--                       through goes first, with the even number below.
+--     available_at      when the job is due
+--     seq               the primary key
+--
+-- {x} inserts a constant or a fragment of this file, an included file or common.sql, which explains
+-- the notation.
+
+-- include: find.sql
 
 -- name: page_select
 -- params: server_start
@@ -99,8 +53,6 @@ ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
 -- Ends a WHERE clause, and selects the next page in the order in which workers would get the jobs.
 (`rank` > :after_rank OR (`rank` = :after_rank AND {is_after_cursor}))
 ORDER BY `rank`, available_at, seq LIMIT :limit
-
--- ---- ready and delayed jobs ---------------------------------------------------------------------
 
 -- name: page_from_ready
 -- Four kinds of job count as ready: ready jobs, those rescued from a dead worker, delayed jobs that
@@ -154,52 +106,6 @@ FROM (
      ORDER BY available_at, seq LIMIT :limit)
 ) page {join_page_jobs};
 
--- ---- blocked jobs -------------------------------------------------------------------------------
-
--- Blocked jobs are listed by group, such as the tenant "acme". Some go ahead of the rest of their
--- group, for example a retry in a group that must run in order. block_key gives that order.
---
--- The cursor has the group's name (:after_group), but no field for "goes ahead". That is encoded in
--- its rank, with the constant RANKS, which is greater than any real rank:
---
---     job                      block_key               :after_group  :after_rank
---     goes ahead of its group  "acme"                  "acme"        rank
---     any other                "acme" and a zero byte  "acme"        rank + RANKS
-
--- fragment: cursor_block_key
--- The block_key of the cursor's job. Its real rank is :after_rank % RANKS.
-CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
-
--- fragment: page_from_blocked(condition)
--- Selects the jobs whose (block_key, rank, available_at, seq) is greater than the cursor's.
-FROM (
-    SELECT seq, `rank` + IF(RIGHT(block_key, 1) = X'00', {RANKS}, 0) AS sort_rank,
-        available_at AS sort_time, seq AS sort_seq
-    FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-    WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {condition}
-        AND (block_key > {cursor_block_key} OR (block_key = {cursor_block_key}
-            AND (`rank` > :after_rank % {RANKS}
-                OR (`rank` = :after_rank % {RANKS} AND {is_after_cursor}))))
-    ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
-) page
-STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
-ORDER BY j.group_name, sort_rank, sort_time, sort_seq
-
--- name: page_from_blocked
--- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
--- params: after_group
-{page_from_blocked(TRUE)};
-
--- name: page_from_blocked_in_group
--- The cursor starts at the group, so only an upper bound is needed. If a limit applies to only
--- some jobs of "acme", their group is stored as "acme", the byte LANE_SEPARATOR and a suffix. The
--- bound includes these jobs.
--- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
--- params: after_group, group
-{page_from_blocked(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};
-
--- ---- reserved, retrying and done jobs -----------------------------------------------------------
-
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
@@ -224,44 +130,4 @@ FROM (
     SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DONE} AND {next_in_delivery_order}
-) page {join_page_jobs};
-
--- ---- dead jobs, which have failed for good or were cancelled ------------------------------------
-
--- fragment: dead(index, condition, time)
--- Selects a page of dead jobs. `time` is the column by which `index` sorts dead jobs. The sort key
--- is negated to list the newest job first.
---
--- The filter :reason is one reason, 0 for all jobs, or REASON_ANY_FAILURE for all but the cancelled
--- ones. The IN list has the values of that filter which select the row.
-(SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
- FROM jobqueue_job FORCE INDEX ({index})
- WHERE {condition}
-    AND :reason IN (0, reason, IF(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
-    AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
-    AND (:min_age = 0 OR {time} <= {now} - :min_age)
- ORDER BY {time} DESC, seq DESC LIMIT :limit)
-
--- name: page_from_dead
--- The index begins with (queue, category, died_at). The first branch reads failed jobs, which share
--- CATEGORY_OTHER with live jobs (died_at = 0). The second reads cancelled jobs. The conditions on
--- :reason skip a branch that cannot match.
--- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM (
-    {dead(jobqueue_job_queue, :reason <> {REASON_CANCELLED}
-        AND queue = :queue AND category = {CATEGORY_OTHER} AND died_at > 0, died_at)}
-    UNION ALL
-    {dead(jobqueue_job_queue, :reason IN (0, {REASON_CANCELLED})
-        AND queue = :queue AND category = {CATEGORY_CANCELLED}, died_at)}
-) page {join_page_jobs};
-
--- name: page_from_dead_in_all_queues
--- The same two branches on an index that spans all queues: (due_state, due). For a dead job, `due`
--- is when it died, and due_state tells failed from cancelled jobs.
--- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM (
-    {dead(jobqueue_job_due, :reason <> {REASON_CANCELLED} AND due_state = {STATE_DEAD}, due)}
-    UNION ALL
-    {dead(jobqueue_job_due, :reason IN (0, {REASON_CANCELLED}) AND due_state = {DUE_CANCELLED},
-        due)}
 ) page {join_page_jobs};
