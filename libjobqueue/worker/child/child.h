@@ -59,31 +59,43 @@ struct jobq__child {
     jobq_job event_job; /* the job that `event` is about */
 };
 
-/* child.c, for worker.c and the master */
+/* The life cycle: startup.c, child.c and exit.c */
 
 /* Turns a new fork of the master into a child. `spawn_fd` is normally -1. With preload=false it is
  * the file that holds the shared memory, and the child executes the worker's command line. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd);
 /* Makes the program executed that way a child again. Returns JOBQ_ROLE_CHILD or an error code. */
 int jobq__child_join(jobq_worker *worker);
+/* Lets the child accept jobs, once the `child.started` listeners have run. */
+void jobq__child_complete_startup(jobq_worker *worker);
 /* If `wait` is false, returns JOBQ_STEP_WAIT instead of sleeping. */
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
-/* Returns the descriptor to wait on after JOBQ_STEP_WAIT, or -1. */
-int jobq__child_fd(const jobq_worker *worker);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
-/* Recycles this child. If it dies during a job, `text` (may be NULL) becomes that job's error. */
-void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n);
 
-/* child.c, for this directory */
+/* wakeup.c */
+void jobq__child_exit_if_master_died(const jobq_worker *worker);
 void jobq__child_wake_dispatcher(const jobq_worker *worker);
 void jobq__child_wake_master(const jobq_worker *worker);
 /* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the buffer
  * was checked. Returns false if the worker is exiting and will store no more results. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen);
+void jobq__child_sleep_idle(jobq_worker *worker, uint32_t seen);
+/* A child with an event loop waits on a descriptor instead. Returns false if already woken. */
+bool jobq__child_begin_fd_wait(jobq_worker *worker, uint32_t seen);
+void jobq__child_end_fd_wait(const jobq_worker *worker);
+/* Returns the descriptor to wait on after JOBQ_STEP_WAIT, or -1. */
+int jobq__child_fd(const jobq_worker *worker);
+
+/* recycle.c */
+void jobq__child_measure_initial_memory(const jobq_worker *worker);
+void jobq__child_set_crash_message(jobq__slot *slot, const char *text, size_t n);
+/* Recycles this child. If it dies during a job, `text` (may be NULL) becomes that job's error. */
+void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n);
 /* Recycles this child. The reason from the first call is logged. */
 void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...) JOBQ_PRINTF(2, 3);
 /* Recycles the child if it has reached the memory, recycle_jobs or recycle_time limit. */
 void jobq__child_recycle_if_at_limit(jobq_worker *worker, int64_t now_ms);
+bool jobq__child_recycle_if_at_time_limit(const jobq_worker *worker, int64_t now_ms);
 /* If the child is close to recycle_jobs, asks the master to fork its replacement in advance. */
 void jobq__child_announce_job_limit(const jobq_worker *worker);
 /* Reopens descriptors 1 and 2 if a job closed them. Recycles the child if either had changed. */
