@@ -5,7 +5,7 @@
  *
  * A signal handler calls the `trace` callback of the language binding (PHP or Python). In a child
  * process, the callback writes directly to the child's slot of the shared memory. The frames thus
- * survive even if the callback crashes, and dispatcher/results.c adds them to the error.
+ * survive even if the callback crashes, and dispatcher/death_error.c adds them to the error.
  */
 #include "worker/common/trace.h"
 

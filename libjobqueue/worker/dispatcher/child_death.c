@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Ends the jobs of a child (a process that runs handlers) that has died without reporting on them.
+ * This runs in the dispatcher, the process that makes a pool's store calls.
+ *
+ * 1. The master, the child's parent, writes the exit status to the child's slot of the shared
+ *    memory, and marks the slot as dead.
+ * 2. jobq__results_handle_deaths takes the unstarted jobs back. For each running job (an
+ *    `inflight`), it works out an outcome from the slot, and queues it for the store with
+ *    jobq__jobs_end.
+ * 3. Once those outcomes are stored, it frees the slot for a new child.
+ */
+#include <string.h>
+#include <sys/wait.h>
+
+#include "worker/dispatcher/death_error.h"
+#include "worker/dispatcher/results.h"
+#include "worker/scheduler/assign.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/job_table.h"
+
+/* In case it dies, a child keeps notes on each running job in a `run` entry of its slot. Later jobs
+ * reuse the entry, so a note is valid only if the accompanying field *_delivery has this job's
+ * number. For example, run->step_timeout_ms applies to job 7 only if run->step_delivery is 7. */
+
+/* Returns the outcome of a job that was running when its child died. kill_kind says why the master
+ * killed the child, if it did. A job that was not to blame, for example when another job timed out,
+ * counts as STOPPED, which does not use a try. */
+static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
+                                   bool had_concurrent_jobs)
+{
+    int status = atomic_load(&slot->wait_status); /* macOS's WIFEXITED needs a variable */
+    uint32_t kind = atomic_load(&slot->kill_kind);
+
+    if (kind == JOBQ__KILL_STOP)
+        return JOBQ_OUTCOME_STOPPED;
+    if (kind == JOBQ__KILL_MEMORY && !had_concurrent_jobs &&
+        atomic_load(&slot->killed_delivery) != delivery_number)
+        return JOBQ_OUTCOME_STOPPED; /* the kill was meant for the previous job */
+    if (kind == JOBQ__KILL_TIMEOUT)
+        return atomic_load(&slot->killed_delivery) == delivery_number ? JOBQ_OUTCOME_TIMED_OUT
+                                                                      : JOBQ_OUTCOME_STOPPED;
+    /* A normal exit without a fatal error means that the handler called exit(). With concurrent
+     * jobs the caller is unknown, so they all count as crashed. */
+    if (!had_concurrent_jobs && WIFEXITED(status) && atomic_load(&slot->fatal_n) == 0)
+        return JOBQ_OUTCOME_EXITED;
+    return JOBQ_OUTCOME_CRASHED;
+}
+
+/* Whether the handler had chosen an outcome before its child died. For example, it released the job
+ * and then crashed in its cleanup code. */
+static bool has_recorded_outcome(const jobq__run *run, uint64_t delivery_number)
+{
+    return run && atomic_load(&run->recorded_delivery) == delivery_number &&
+           atomic_load(&run->recorded_outcome) < JOBQ_OUTCOMES;
+}
+
+/* Returns the outcome that the handler chose, and copies its delay and cause to the job. */
+static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const jobq__slot *slot,
+                                           const jobq__run *run, jobq__inflight *inflight)
+{
+    /* The job's own log line will not mention the death, so log it here. After the worker has
+     * interrupted the job, the death is expected and needs no message. */
+    if (atomic_load(&run->interrupt_received_by) != inflight->delivery->number) {
+        char exit_text[JOBQ__DEATH_TEXT_SIZE];
+
+        jobq__death_describe_exit(slot, exit_text, sizeof(exit_text));
+        jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
+                           inflight->delivery->id, exit_text);
+    }
+    inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
+    inflight->delivery->cause = run->recorded_cause;
+    return (jobq_outcome)atomic_load(&run->recorded_outcome);
+}
+
+/* Whether an error is stored with this outcome. A STOPPED job gets one only if it was killed in
+ * order to cancel it (a hard cancellation). */
+static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
+{
+    if (outcome == JOBQ_OUTCOME_STOPPED)
+        return inflight->cancel == JOBQ_CANCEL_HARD;
+    return outcome != JOBQ_OUTCOME_DONE && !jobq__outcome_is_release(outcome) &&
+           outcome != JOBQ_OUTCOME_SUSPENDED;
+}
+
+/* Whether the job died inside a step, a named part of its handler that has its own timeout and
+ * backoff. */
+static bool died_in_step(const jobq__run *run, const jobq__inflight *inflight)
+{
+    return run && atomic_load(&run->step_delivery) == inflight->delivery->number;
+}
+
+/* A dead child sends no result message, so this reads the same facts from its slot. `run` may be
+ * NULL. */
+static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                               const jobq__run *run, jobq__inflight *inflight)
+{
+    const int64_t started_ms = run ? atomic_load(&run->started_ms) : 0;
+    const bool has_valid_start = started_ms > 0 && started_ms <= scheduler->now_ms;
+
+    inflight->ran_us = has_valid_start ? (scheduler->now_ms - started_ms) * 1000 : 0;
+    if (inflight->delivery->concurrency <= 1) /* CPU time and memory are measured per process */
+        inflight->usage = slot->final_usage;
+    if (died_in_step(run, inflight)) {
+        inflight->delivery->in_step = true;
+        inflight->delay_ms = run->step_backoff_ms;
+    }
+    /* A job that has saved a step, which is stored as an "attachment", gets its tries back. */
+    if (run && atomic_load(&run->reset_counters_delivery) == inflight->delivery->number) {
+        jobq__retry_reset_counters(&inflight->delivery->counters);
+        inflight->delivery->policy.has_attachments = true;
+    }
+}
+
+/* Ends a job that was running when its child died, using what the child left in shared memory. */
+static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *child,
+                                jobq__inflight *inflight, bool had_concurrent_jobs)
+{
+    const jobq__slot *slot = child->slot;
+    const uint64_t delivery_number = inflight->delivery->number;
+    const jobq__run *run = jobq__slot_find(slot, delivery_number);
+    jobq_outcome outcome;
+
+    reconstruct_report(scheduler, slot, run, inflight);
+    if (has_recorded_outcome(run, delivery_number))
+        outcome = apply_recorded_outcome(scheduler, slot, run, inflight);
+    else
+        outcome = classify_death(slot, delivery_number, had_concurrent_jobs);
+    if (needs_error(inflight, outcome))
+        jobq__death_set_error(inflight, outcome, slot, died_in_step(run, inflight) ? run : NULL,
+                              scheduler->settings->max_memory_mb);
+
+    /* The application's transaction may have completed the job before the child died. */
+    inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
+    inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
+    jobq__jobs_count_run(scheduler, inflight);
+    jobq__jobs_end(scheduler, inflight, outcome);
+    jobq__results_count_unsettled(child, inflight);
+}
+
+/* Takes the unstarted jobs back, and ends the others. A job that had finished and only awaited this
+ * exit keeps its outcome. */
+static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    size_t started = 0;
+
+    jobq__assign_revoke_child(scheduler, child);
+    for (const jobq__inflight *inflight = child->assigned.first; inflight;
+         inflight = inflight->next)
+        started += !inflight->awaits_exit;
+    while (child->assigned.first) {
+        if (child->assigned.first->awaits_exit)
+            jobq__jobs_end(scheduler, child->assigned.first, child->assigned.first->outcome);
+        else
+            end_job_after_death(scheduler, child, child->assigned.first,
+                                /* had_concurrent_jobs */ started > 1);
+    }
+}
+
+static bool are_all_outcomes_stored(const jobq__child_state *child)
+{
+    return child->assigned.count == 0 && child->unsettled == 0;
+}
+
+/* Clears a dead child's state and slot, so that the master can fork another child into it. */
+static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+    const size_t i = (size_t)(child - scheduler->children);
+    jobq__slot *slot = child->slot;
+
+    if (scheduler->events->last_recipient == child)
+        scheduler->events->last_recipient = NULL;
+    jobq__slot_release_body(slot, jobq__slot_body_buffer(shared, i));
+    jobq__slot_release_result(slot, jobq__slot_result_buffer(shared, i));
+    memset(child, 0, sizeof(*child));
+    child->slot = slot;
+    jobq__slot_clear(slot);
+}
+
+/* Ends the jobs of the children that are marked as dead. A slot is freed only once their outcomes
+ * are stored, which may be in a later call. */
+void jobq__results_handle_deaths(jobq__scheduler *scheduler)
+{
+    bool freed = false;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
+            continue;
+        jobq__results_read_child(scheduler, child);
+        if (child->assigned.count > 0)
+            end_jobs_of_dead_child(scheduler, child);
+        if (are_all_outcomes_stored(child)) {
+            free_child(scheduler, child);
+            freed = true;
+        }
+    }
+    if (freed)
+        jobq__wake_master(&scheduler->worker->shared);
+}

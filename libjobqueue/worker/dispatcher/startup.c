@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Sets up a newly forked dispatcher, the process that makes the store calls for a pool of children.
+ * It closes the descriptors that it has inherited from the application, and creates the scheduler,
+ * which holds the fetched jobs and the store connection.
+ */
+#include "worker/dispatcher/startup.h"
+
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/platform.h"
+#include "worker/dispatcher/results.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/scheduler.h"
+
+/* Returns the lower of `fd` and `best` (-1 for none yet), but ignores an `fd` below `from`. */
+static int min_fd(int fd, int from, int best)
+{
+    return fd >= from && (best < 0 || fd < best) ? fd : best;
+}
+
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
+static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS], int from)
+{
+    const jobq__shared *shared = &worker->shared;
+    int best = min_fd(shared->dispatcher_wakeup[0], from, -1);
+
+    best = min_fd(shared->dispatcher_wakeup[1], from, best);
+    best = min_fd(shared->master_wakeup[1], from, best);
+    best = min_fd(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
+    for (int i = 0; i < JOBQ__PIPE_ENDS; i++)
+        best = min_fd(log_pipes[i], from, best);
+    for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
+        best = min_fd(shared->slot_wakeups[i][1], from, best);
+    return best;
+}
+
+/* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
+static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    unsigned from = STDERR_FILENO + 1;
+    int next;
+
+    while ((next = next_needed_fd(worker, log_pipes, (int)from)) >= 0) {
+        jobq__os_close_range(from, (unsigned)next - 1);
+        from = (unsigned)next + 1;
+    }
+    jobq__os_close_range(from, ~0U);
+}
+
+static int init_children(jobq__scheduler *scheduler)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+
+    scheduler->children =
+        jobq__zalloc(shared->control_block->slot_count * sizeof(*scheduler->children));
+    if (!scheduler->children)
+        return JOBQ_ENOMEM;
+    scheduler->child_count = shared->control_block->slot_count;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
+        scheduler->children[i].result_read_position =
+            atomic_load(&scheduler->children[i].slot->results.tail);
+    }
+    return 0;
+}
+
+/* `restarted` means that this process replaces a dispatcher that died, and takes over its jobs. */
+jobq__scheduler *jobq__dispatcher_set_up(jobq_worker *worker, bool restarted,
+                                         const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    jobq__scheduler *scheduler = NULL;
+
+    close_inherited_fds(worker, log_pipes);
+    if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                            &scheduler) < 0 ||
+        init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
+        _exit(1); /* out of memory; the master forks a new dispatcher */
+    jobq__logger_relay(scheduler->logger, log_pipes);
+    scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
+    /* Make due delayed jobs ready before the first fetch. */
+    scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
+    if (restarted)
+        jobq__results_recover(scheduler);
+    return scheduler;
+}

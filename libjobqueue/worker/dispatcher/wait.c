@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Puts the dispatcher (the process that fetches jobs for a pool's children) to sleep between two
+ * iterations of its loop, without missing a wakeup.
+ *
+ * To save system calls, the children write to its wakeup pipe only while dispatcher_sleeping is
+ * set. The dispatcher therefore sets that flag, looks once more for changes in the shared memory
+ * (the pool's control block and each child's slot), and only then sleeps.
+ */
+#include "worker/dispatcher/wait.h"
+
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/scheduler.h"
+
+enum { DEATH_POLL_MS = 1000 };
+
+/* A dead child needs attention twice: first to end the jobs that were assigned to it, and again to
+ * free its slot once all its results are stored (`unsettled` is 0). */
+static bool needs_death_handling(const jobq__child_state *child)
+{
+    return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
+           (child->assigned.count > 0 || child->unsettled == 0);
+}
+
+/* Whether the child's slot differs from what this iteration has copied into `child`. The child may
+ * have started or begun to exit. Or an event listener of the application may have begun or ceased
+ * to refuse new jobs (`vetoed`). */
+static bool availability_changed(const jobq__child_state *child)
+{
+    const bool is_live = jobq__child_is_live(child);
+    /* A live child accepts jobs unless it has stopped reading them (`stuck`), waits to replace
+     * another child (`standby`), or is vetoed. */
+    const bool was_live = child->accepts_jobs || child->stuck || child->standby || child->vetoed;
+
+    return is_live != was_live ||
+           (is_live && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
+}
+
+static bool has_pending_work(const jobq__scheduler *scheduler, jobq__seen_requests seen)
+{
+    if (atomic_load(&scheduler->control_block->stop) != seen.stop ||
+        atomic_load(&scheduler->control_block->paused) != seen.paused)
+        return true;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__child_state *child = &scheduler->children[i];
+
+        if (atomic_load(&child->slot->results.head) != child->result_read_position ||
+            availability_changed(child) || needs_death_handling(child))
+            return true;
+    }
+    return false;
+}
+
+/* Without a descriptor that reports the death of the master (the supervising process), the sleep is
+ * kept short, so that the loop can look for dead processes. */
+static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *actions,
+                              int wakeup_or_death_fd)
+{
+    int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
+    int fd = wakeup_or_death_fd >= 0 ? wakeup_or_death_fd : wakeup;
+    const bool must_poll_for_deaths = fd == wakeup;
+    const int64_t wait_ms =
+        must_poll_for_deaths ? jobq__min(actions->wait_ms, DEATH_POLL_MS) : actions->wait_ms;
+
+    jobq__scheduler_extend_watchdog(scheduler, wait_ms);
+    if (actions->wait_store) /* also wake up when the store reports a job */
+        jobq__scheduler_wait_store(scheduler, wait_ms, fd);
+    else
+        jobq__fd_wait(fd, wait_ms);
+    jobq__fd_drain(wakeup);
+}
+
+void jobq__dispatcher_wait(jobq__scheduler *scheduler, const jobq__actions *actions,
+                           jobq__seen_requests seen, int wakeup_or_death_fd)
+{
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
+    if (!has_pending_work(scheduler, seen))
+        sleep_until_woken(scheduler, actions, wakeup_or_death_fd);
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
+}
