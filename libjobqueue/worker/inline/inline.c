@@ -1,26 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inline mode runs the scheduler and one job at a time in the calling process. It serves a worker
- * with processes = 0, and the bindings' run_next(), which runs at most one job (`single_job`).
+ * The loop of an inline worker, which runs one job at a time in the calling process. It serves a
+ * worker with processes = 0, and the bindings' run_next(), which runs at most one (`single_job`).
  *
- * The language binding calls jobq__inline_next in a loop. That function runs iterations of the
- * scheduler (decide, call the store, wait) until it can return a job or an event as a JOBQ_STEP_*
- * value. The scheduler stands still during a job, so the lease is first extended to cover the job's
- * timeout. No supervisor can kill this process, so a timeout or a forced stop can only interrupt
- * the handler with a signal.
+ * The language binding calls jobq__inline_next repeatedly; start reading there. Each call:
  *
- * Start reading at jobq__inline_next. The code for the running job is in job.c.
+ * 1. returns an event for the application's listeners, if one is due;
+ * 2. otherwise starts and returns a job, if one has been fetched;
+ * 3. otherwise runs the scheduler, which stores outcomes and fetches or waits, and goes back to 1.
  *
- * The scheduler is the same as in a pool of child processes. It therefore keeps the worker's stop
- * and pause state in a `control_block` in shared memory, although there is only one process here.
+ * The scheduler stands still during a job, so the lease is first extended to cover the job's
+ * timeout. Its `control_block` says whether the worker is stopping or paused.
  */
 #include "worker/inline/inline.h"
 
-#include <signal.h>
-#include <string.h>
-#include <unistd.h>
-
-#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/common/decode.h"
@@ -28,14 +21,12 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
-#include "worker/common/trace.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/exchange.h"
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
-#include "worker/scheduler/settlement.h"
 #include "worker/scheduler/write_ahead.h"
 
 enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
@@ -202,33 +193,6 @@ static void refresh_input(struct jobq__inline *state)
     update_demand(&scheduler->input, &scheduler->worker->loop);
 }
 
-/* Sleeps until a signal or the timeout. The binding's callbacks let other threads use the queue
- * handle meanwhile. */
-static void wait_without_handle(const struct jobq__inline *state, int64_t wait_ms)
-{
-    const jobq_worker_hooks *callbacks = &state->scheduler->worker->callbacks;
-
-    if (callbacks->idle_enter)
-        callbacks->idle_enter(callbacks->user_data);
-    jobq__fd_wait(jobq__signals_fd(), wait_ms);
-    if (callbacks->idle_leave)
-        callbacks->idle_leave(callbacks->user_data);
-}
-
-/* Waits for a job on an in-process store (`memory:`). Only another thread can push the job, and it
- * needs this worker's queue handle to do so. The worker therefore must not block inside the store.
- * It polls, sleeps without the handle until the pushing thread wakes it, and polls again. */
-static void wait_on_memory_store(const struct jobq__inline *state, int64_t wait_ms)
-{
-    jobq__scheduler *scheduler = state->scheduler;
-
-    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    if (scheduler->input.fetch.may_have_jobs || scheduler->control->change_reported)
-        return;
-    wait_without_handle(state, wait_ms);
-    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-}
-
 /* Waits as long as the policy asks, but not past the next systemd keep-alive or `looping` event. */
 static void wait_for_work(struct jobq__inline *state, const jobq__actions *actions)
 {
@@ -242,12 +206,7 @@ static void wait_for_work(struct jobq__inline *state, const jobq__actions *actio
     if (wait_ms == 0)
         return;
     scheduler->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
-    if (!actions->wait_store)
-        wait_without_handle(state, wait_ms);
-    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
-        jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
-    else
-        wait_on_memory_store(state, wait_ms);
+    jobq__inline_wait(scheduler, actions->wait_store, wait_ms);
 }
 
 /* Whether there is something to return to the binding. A prefetched job does not count during the
@@ -372,103 +331,9 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     }
 }
 
-/* Ends the running job as crashed, because the process is about to die of the error `text`. */
-void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
-{
-    struct jobq__inline *state = worker->inline_state;
-    jobq__job_error job_error = {.message = jobq__slice(text, text ? n : 0)};
-
-    if (!state->current)
-        return;
-    jobq__trace_attach(jobq__trace_of(worker), &job_error);
-    jobq__inflight_set_error(state->current, &job_error);
-    jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* no delay given */ -1);
-    /* Store the outcome now, and fetch nothing. */
-    jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
-    jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
-}
-
-/* ---- startup and shutdown -------------------------------------------------------------------- */
-
-/* Creates the timer that interrupts a handler. Its signal targets this thread, because in another
- * thread it would not end the handler's blocking call. */
-static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
-{
-    if (!worker->callbacks.interrupt)
-        return;
-    jobq__signals_inline(worker->callbacks.interrupt, worker->callbacks.user_data);
-    state->has_timer = jobq__os_timer_create(&state->timer, SIGURG);
-}
-
-static int create_scheduler(jobq_worker *worker, bool single_job)
-{
-    struct jobq__inline *state = worker->inline_state;
-    int rc = jobq__scheduler_new(worker, state->deliveries, JOBQ__INLINE_MAX_INFLIGHT,
-                                 &state->scheduler);
-
-    if (rc == 0)
-        state->scheduler->control->single_job = single_job;
-    if (rc == 0 && !single_job) {
-        /* Make due delayed jobs ready before the first fetch. */
-        state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
-        rc = jobq__logger_new(worker, &state->scheduler->logger);
-    }
-    return rc;
-}
-
-static void free_inline(jobq_worker *worker)
-{
-    struct jobq__inline *state = worker->inline_state;
-
-    if (state->has_timer)
-        jobq__os_timer_delete(&state->timer);
-    if (state->scheduler)
-        jobq__logger_free(state->scheduler->logger);
-    jobq__scheduler_free(state->scheduler);
-    jobq__job_release_memory(&state->event_job);
-    jobq__arena_free(&state->event.arena);
-    jobq__buf_free(&state->result_data);
-    jobq__buf_free(&state->event_payload);
-    jobq__free(state);
-    worker->inline_state = NULL;
-}
-
-/* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. */
-int jobq__inline_begin(jobq_worker *worker, bool single_job)
-{
-    /* Without children, only the control block of a pool's shared memory is needed. */
-    int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
-                              /* max_body */ 0, /* max_result */ 0);
-
-    if (rc < 0)
-        return rc;
-    memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
-    /* The mark makes the worker ignore restart requests from before its start. */
-    jobq__shared_mark_set(&worker->shared.control_block->restart_mark, worker->restart_mark);
-    worker->inline_state = jobq__zalloc(sizeof(*worker->inline_state));
-    if (!worker->inline_state)
-        return jobq__error_nomem();
-    worker->inline_state->thread = pthread_self();
-    rc = create_scheduler(worker, single_job);
-    if (rc < 0) {
-        free_inline(worker);
-        return rc;
-    }
-
-    if (!single_job)
-        jobq__notify_begin(&worker->inline_state->notifier,
-                           worker->inline_state->scheduler->now_ms);
-    jobq__stdio_guard_init(&worker->stdio);
-    create_timer(worker->inline_state, worker);
-    jobq__logger_starting(worker->inline_state->scheduler->logger);
-    jobq__logger_check_queues(worker->inline_state->scheduler->logger);
-    worker->role = JOBQ_ROLE_INLINE;
-    return JOBQ_ROLE_INLINE;
-}
-
 /* Stops the scheduler and lets it store the remaining outcomes. If the application left the loop
  * without reporting its job's outcome, the job fails as if by exit(). */
-static void settle_remaining(struct jobq__inline *state)
+void jobq__inline_settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
         jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* no delay given */ -1);
@@ -476,69 +341,4 @@ static void settle_remaining(struct jobq__inline *state)
                              JOBQ__STOP_SIGNAL, /* number */ 0);
     while (!run_iteration(state))
         drop_queued_events(state->scheduler);
-}
-
-/* Sets and returns the error which says why this process must not run another job. */
-int jobq__inline_restart_error(const jobq_worker *worker)
-{
-    if (worker->abandoned_connection)
-        return jobq__error_set(JOBQ_ERESTART,
-                               "a database connection is no longer usable in this process; "
-                               "restart the process before running another job");
-    return jobq__error_set(
-        JOBQ_ERESTART,
-        "job %s timed out or was stopped in this process and may have left a transaction or lock "
-        "open; restart the process before running another job",
-        worker->job.id);
-}
-
-/* Converts the worker's exit code into the result of run_next. That call prints nothing and does
- * not exit, so it reports an abnormal stop as an error. */
-static int run_next_result(const jobq__scheduler *scheduler, int code)
-{
-    if (scheduler->worker->interrupted)
-        return jobq__inline_restart_error(scheduler->worker);
-    if (code == 0)
-        return 0;
-    if (scheduler->input.outage.failures > 0) { /* the store is failing */
-        jobq__error_restore(&scheduler->outage->last_error);
-        return scheduler->outage->last_error.code;
-    }
-    if (scheduler->settlements->abandoned)
-        return jobq__error_set(JOBQ_EBUSY,
-                               "cannot store the outcome of job %s: another transaction has "
-                               "locked the job",
-                               scheduler->worker->job.id);
-    return code;
-}
-
-/* Stores the remaining outcomes, deregisters the worker and frees its inline state. Returns the
- * exit code, or for run_next() possibly an error code. */
-int jobq__inline_finish(jobq_worker *worker)
-{
-    struct jobq__inline *state = worker->inline_state;
-    jobq__scheduler *scheduler = state->scheduler;
-    jobq__control_block *control_block = scheduler->control_block;
-    bool flush_metrics;
-    int code;
-
-    settle_remaining(state);
-    /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
-    flush_metrics = !scheduler->control->single_job ||
-                    jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms());
-    jobq__scheduler_deregister(scheduler, flush_metrics);
-    jobq__ready_set(scheduler->worker, false);
-    atomic_store(&control_block->dispatcher_done, 1); /* no more outcomes will be stored */
-
-    code = atomic_load(&control_block->exit_code);
-    jobq__control_block_stop_message(control_block, worker->stop_message,
-                                     sizeof(worker->stop_message));
-    jobq__logger_tick(scheduler->logger, jobq__clock_mono_ms());
-    jobq__logger_stopping(scheduler->logger, worker->stop_message,
-                          atomic_load(&control_block->jobs_run), code);
-    if (scheduler->control->single_job)
-        code = run_next_result(scheduler, code);
-    jobq__stdio_guard_free(&worker->stdio);
-    free_inline(worker);
-    return code;
 }

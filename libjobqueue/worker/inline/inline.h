@@ -17,10 +17,10 @@
 #include <pthread.h>
 
 #include "core/heartbeat_thread.h"
-#include "util/platform.h"
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/sd_notify.h"
+#include "worker/inline/timer.h"
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
 
@@ -37,24 +37,18 @@ struct jobq__inline {
     /* The running job */
     jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
     int64_t started_us;
-    int64_t timeout_deadline_ms; /* when it times out; 0 = never */
-    int64_t drain_deadline_ms;   /* when a shutdown interrupts it; 0 = never */
-    /* The value of timeout_deadline_ms when the lease was last extended. Each durable step that a
+    jobq__inline_timer timer; /* interrupts it */
+    /* The value of timer.timeout_at_ms when the lease was last extended. Each durable step that a
      * handler completes restarts its timeout, and the job may then need a longer lease. */
     int64_t deadline_at_renewal_ms;
     jobq__heartbeat *heartbeat; /* the thread that renews the lease, or NULL */
 
     /* Stopping */
-    int stop_signals;                     /* how many signals such as SIGTERM have arrived */
-    bool timeout_received, stop_received; /* the handler was already interrupted for this reason */
+    int stop_signals; /* how many signals such as SIGTERM have arrived */
 
     /* Notifications to systemd */
     int64_t notify_at_ms; /* when the next keep-alive is due */
     jobq__notifier notifier;
-
-    /* The timer that interrupts the handler */
-    bool has_timer; /* false if it could not be created */
-    jobq__os_timer timer;
 
     /* What a job produces and uses */
     jobq__buf result_data;     /* its encoded result or progress */
@@ -67,21 +61,26 @@ struct jobq__inline {
     jobq__buf event_payload; /* the header and body of event_job */
 };
 
-/* ---- inline.c: the loop ---------------------------------------------------------------------- */
+/* ---- lifecycle.c ----------------------------------------------------------------------------- */
 
 /* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. `single_job` is for the bindings'
  * run_next(), which runs at most one job, logs nothing and ignores restart requests. */
 int jobq__inline_begin(jobq_worker *worker, bool single_job);
-/* Waits for a job, an event or the end of the run. Returns a JOBQ_STEP_* value or an error code. */
-int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 /* Stores the remaining outcomes. Returns the exit code, or for run_next possibly an error code. */
 int jobq__inline_finish(jobq_worker *worker);
 /* Sets and returns JOBQ_ERESTART, which says that this process must not run more jobs. */
 int jobq__inline_restart_error(const jobq_worker *worker);
-/* Stores the running job as crashed with the error `text`, because the process is about to die. */
-void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n);
 
-/* ---- job.c: the running job ------------------------------------------------------------------ */
+/* ---- inline.c and wait.c: the loop ----------------------------------------------------------- */
+
+/* Waits for a job, an event or the end of the run. Returns a JOBQ_STEP_* value or an error code. */
+int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
+/* Stops fetching, and runs the loop until the remaining outcomes are stored. */
+void jobq__inline_settle_remaining(struct jobq__inline *state);
+/* Sleeps for at most wait_ms: until a signal, or with `watch_store` until there is a job. */
+void jobq__inline_wait(jobq__scheduler *scheduler, bool watch_store, int64_t wait_ms);
+
+/* ---- stop.c ---------------------------------------------------------------------------------- */
 
 /* Makes the worker notice that a stop was requested with jobq__control_block_stop, even while a
  * handler runs. May be called from any thread. */
@@ -90,6 +89,13 @@ void jobq__inline_stop(jobq_worker *worker);
 void jobq__inline_abandon_connection(jobq_worker *worker);
 /* Acts on the signals that have arrived: stops, pauses, resumes or logs the status. */
 void jobq__inline_handle_signals(struct jobq__inline *state);
+/* Starts the time that the running job has to finish after a stop request. */
+void jobq__inline_begin_drain(struct jobq__inline *state);
+/* Stops the worker because the application's state is unknown. `reason` is a JOBQ__STOP_*. */
+void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason);
+
+/* ---- job.c: the running job ------------------------------------------------------------------ */
+
 /* Returns how many milliseconds the lease must last for a job with the options `policy`: beyond its
  * timeout, or the normal lease period if it has none. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy);
@@ -98,5 +104,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight);
 /* Ends the running job. The scheduler's next store call writes the outcome. `delay_ms` is the retry
  * delay that the handler has requested, or -1 if it has requested none. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms);
+/* Stores the running job as crashed with the error `text`, because the process is about to die. */
+void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * In the master (the supervising process): enforces the timeouts of the children's jobs. For a
- * worker without children, see inline/job.c.
+ * worker without children, see inline/timer.h.
  *
  * The master interrupts a job with SIGURG when:
  * - its timeout has expired;

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Implements the calls that a handler makes on its job, such as reporting progress, in an inline
+ * worker, which runs handlers in the calling process. The table at the end lists them.
+ *
+ * The worker's loop cannot run during a handler, so these functions call the store and look for
+ * signals themselves. They do so through the scheduler, whose record of the job is state->current.
+ */
+#include "util/clock.h"
+#include "util/error.h"
+#include "worker/inline/job.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/progress.h"
+
+/* ---- leases, cancellation and progress ------------------------------------------------------- */
+
+static bool is_lease_lost(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    return state && state->current &&
+           (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
+}
+
+/* Renews the lease and looks for a cancellation. The renewal may reveal that the lease is lost. */
+static int extend_job(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    if (!is_lease_lost(job))
+        rc = jobq__heartbeat_send(
+            state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
+    if (is_lease_lost(job))
+        return jobq__job_lease_lost_error(job);
+    if (rc == 0) {
+        state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
+        jobq__control_poll_cancellations(state->scheduler);
+    }
+    return rc;
+}
+
+/* Updates the current job's `cancel` from the store. An ordinary cancellation only sets a flag for
+ * the handler. Polling continues after it, because it may become a "hard" one, which interrupts the
+ * handler. */
+static void poll_cancellation(const struct jobq__inline *state)
+{
+    if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
+        jobq__control_poll_cancellations(state->scheduler);
+}
+
+static bool is_job_cancelled(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    const jobq__inflight *inflight = state ? state->current : NULL;
+
+    if (inflight)
+        poll_cancellation(state);
+    return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
+}
+
+/* Stores the job's progress. Of the store's errors, only a lost lease is reported to the
+ * handler. */
+static int report_progress(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    if (is_lease_lost(job))
+        return jobq__job_lease_lost_error(job);
+    jobq__job_encode_result(job, /* with_result */ false, &state->result_data);
+    if (state->result_data.n > 0)
+        jobq__progress_record(state->scheduler, state->current, state->result_data.p,
+                              state->result_data.n);
+    rc = jobq__progress_flush(state->scheduler, state->current);
+    jobq__error_clear();
+    return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
+}
+
+/* Lends the worker's store connection to the job for one operation. */
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
+{
+    struct jobq__inline *state = state_of(job);
+    const int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    access->store = state->scheduler->store;
+    access->worker = state->scheduler->id;
+    access->lease_ms = state->scheduler->settings->lease_ms;
+    return 0;
+}
+
+/* Ends that operation. A done statement is SQL with which the handler completes the job in the
+ * application's own transaction. If the operation has produced one, the scheduler must expect to
+ * find the job already done. */
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done_statement)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (for_done_statement && access->result == 0)
+        state->current->has_done_statement = true;
+}
+
+/* ---- the operations for shutdowns and timeouts ----------------------------------------------- */
+
+static bool is_job_stopping(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state)
+        return true;
+    jobq__inline_handle_signals(state);
+    return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
+}
+
+/* Whether a cancellation or shutdown must interrupt the handler now. A hard one does so at once. */
+static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
+{
+    return state->current->cancel == JOBQ_CANCEL_HARD ||
+           atomic_load(&state->scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
+           (state->timer.stop_at_ms > 0 && now_ms >= state->timer.stop_at_ms);
+}
+
+static void record_interruption_by_shutdown(const struct jobq__inline *state)
+{
+    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+        jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+    jobq__inline_stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
+}
+
+/* The language binding calls this after a signal, such as the timer's (timer.h). Returns the
+ * JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
+static int receive_interrupt(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int64_t now_ms = jobq__clock_mono_ms();
+    int kind = JOBQ_INTERRUPT_NONE;
+
+    if (!state || !state->current)
+        return kind;
+    jobq__inline_handle_signals(state);
+    poll_cancellation(state);
+    if (!state->timer.stop_received && is_stop_due(state, now_ms)) {
+        state->timer.stop_received = true;
+        if (state->current->cancel != JOBQ_CANCEL_HARD)
+            record_interruption_by_shutdown(state);
+        kind = JOBQ_INTERRUPT_STOP;
+    } else if (!state->timer.timeout_received && state->timer.timeout_at_ms > 0 &&
+               now_ms >= state->timer.timeout_at_ms) {
+        state->timer.timeout_received = true;
+        kind = JOBQ_INTERRUPT_TIMEOUT;
+    }
+    if (kind != JOBQ_INTERRUPT_NONE)
+        jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
+    return kind;
+}
+
+/* Returns how the job has been interrupted so far, without consuming an interrupt. */
+static int get_interruption(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state || !state->current)
+        return JOBQ_INTERRUPT_NONE;
+    if (state->timer.timeout_received)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    if (state->timer.stop_received)
+        return JOBQ_INTERRUPT_STOP;
+    /* Past the deadline, the job counts as timed out even if it never received the interrupt
+     * through receive_interrupt, because the timer's signal may still have aborted a system call
+     * in the handler. */
+    return state->timer.exists && state->timer.timeout_at_ms > 0 &&
+                   jobq__clock_mono_ms() >= state->timer.timeout_at_ms
+               ? JOBQ_INTERRUPT_TIMEOUT
+               : JOBQ_INTERRUPT_NONE;
+}
+
+/* ---- restarting the timeout after a step ----------------------------------------------------- */
+
+/* A handler can divide its work into steps, whose results are stored. Each stored step gives the
+ * job its full timeout and all of its tries again, so the timer and the lease must follow. */
+
+/* Tells the scheduler how far the handler has got with its steps. */
+static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
+{
+    if (job->has_reset_counters)
+        jobq__retry_reset_counters(&delivery->counters);
+    delivery->in_step = job->running_step != NULL;
+    delivery->policy.has_attachments |= job->steps != NULL; /* steps are stored as attachments */
+}
+
+/* Whether the timeout has moved so far that the lease must be renewed. The last renewal covered the
+ * deadline of that time, plus a margin of lease_ms. Renewing after every short step would waste
+ * store calls, so the deadline may use up a third of the margin: 10 s with a lease of 30 s. */
+static bool needs_longer_lease(const struct jobq__inline *state)
+{
+    return state->timer.timeout_at_ms - state->deadline_at_renewal_ms >
+           state->scheduler->settings->lease_ms / 3;
+}
+
+/* Applies the job's new timeout and tries. */
+static void reset_timeout(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    jobq__delivery *delivery = state->current->delivery;
+    const int64_t timeout_ms = job->policy.timeout_ms;
+
+    copy_step_state(delivery, job);
+    state->timer.timeout_at_ms = timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0;
+    jobq__inline_ensure_heartbeat(state, delivery);
+    jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
+    if (!state->heartbeat && needs_longer_lease(state))
+        extend_job(job);
+    jobq__error_clear();
+}
+
+const jobq__job_ops jobq__inline_job_ops = {
+    .settle = jobq__inline_settle,
+    .extend = extend_job,
+    .reset_timeout = reset_timeout,
+    .is_lost = is_lease_lost,
+    .is_cancelled = is_job_cancelled,
+    .is_stopping = is_job_stopping,
+    .interrupted = receive_interrupt,
+    .peek_interrupt = get_interruption,
+    .progress = report_progress,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
+};

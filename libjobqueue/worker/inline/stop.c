@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stops or pauses an inline worker, which runs handlers in the calling process. The causes are a
+ * signal, a request from the application, or a job that has left the process unusable.
+ *
+ * These functions set flags in the worker's control block, on which its loop (inline.c) acts. They
+ * may also set the timer that interrupts the running job, state->current.
+ */
+#include <signal.h>
+
+#include "util/clock.h"
+#include "util/str.h"
+#include "worker/common/readiness.h"
+#include "worker/common/signals.h"
+#include "worker/inline/inline.h"
+
+/* At the first stop request, starts the time that the job has to finish (the option `drain`). */
+void jobq__inline_begin_drain(struct jobq__inline *state)
+{
+    int64_t drain_ms = state->scheduler->settings->drain_ms;
+
+    jobq__ready_set(state->scheduler->worker, false);
+    if (drain_ms > 0 && state->timer.stop_at_ms == 0) {
+        state->timer.stop_at_ms = jobq__clock_mono_ms() + drain_ms;
+        jobq__inline_timer_set(&state->timer,
+                               state->current ? jobq__inline_timer_due_ms(&state->timer) : 0);
+    }
+}
+
+/* The first stop signal lets the job finish. A later SIGTERM or SIGINT interrupts it. */
+static void request_stop(struct jobq__inline *state, int signal_number)
+{
+    jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number,
+                                       /* is_first */ state->stop_signals++ == 0);
+    if (state->stop_signals == 1)
+        jobq__logger_draining(state->scheduler->logger, state->current != NULL);
+}
+
+static void log_status(const struct jobq__inline *state)
+{
+    jobq__scheduler *scheduler = state->scheduler;
+    const jobq__delivery *delivery = state->current ? state->current->delivery : NULL;
+    const long long ran = (long long)atomic_load(&scheduler->control_block->jobs_run);
+
+    if (delivery)
+        jobq__logger_info(scheduler->logger, "running %s %s for %.1f s; %lld job%s so far",
+                          delivery->name, delivery->id,
+                          (double)(jobq__clock_mono_us() - state->started_us) / 1e6, ran,
+                          jobq__plural(ran));
+    else
+        jobq__logger_info(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
+}
+
+/* Acts on the signals that have arrived since the last call. SIGUSR2 pauses the worker, and SIGCONT
+ * resumes it. */
+void jobq__inline_handle_signals(struct jobq__inline *state)
+{
+    int signal_number;
+
+    while ((signal_number = jobq__signals_next()) != 0) {
+        if (signal_number == SIGUSR1)
+            log_status(state);
+        else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
+            atomic_store(&state->scheduler->control_block->paused,
+                         signal_number == SIGUSR2 ? JOBQ__PAUSED_BY_SIGNAL : 0);
+        else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+                 signal_number == SIGHUP)
+            request_stop(state, signal_number);
+    }
+    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+        jobq__inline_begin_drain(state);
+}
+
+/* Makes the worker notice a stop request. A caller in another thread must not change the loop's
+ * state. It wakes the loop and fires the timer instead, so that the worker's thread notices the
+ * request even while a handler runs. */
+void jobq__inline_stop(jobq_worker *worker)
+{
+    struct jobq__inline *state = worker->inline_state;
+
+    if (pthread_equal(state->thread, pthread_self())) {
+        jobq__inline_begin_drain(state);
+        return;
+    }
+    jobq__signals_wake();
+    if (state->scheduler->settings->drain_ms > 0)
+        jobq__inline_timer_set(&state->timer, JOBQ__DUE_NOW);
+}
+
+/* Stops the worker because the application's state can no longer be trusted.
+ *
+ * An interrupted job may have left a transaction open that locks the store. Its outcome then cannot
+ * be written while this process lives. A worker that stops by itself would retry that write
+ * forever. stop_requested treats the stop like an operator's, which gives up after one lease
+ * period. */
+void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason)
+{
+    jobq__control_block *control_block = state->scheduler->control_block;
+
+    jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
+    atomic_store(&control_block->stop_requested, 1);
+    jobq__control_block_set_interrupted(control_block);
+}
+
+/* Stops the worker because a database connection of the application is no longer usable. */
+void jobq__inline_abandon_connection(jobq_worker *worker)
+{
+    worker->interrupted = true;
+    jobq__inline_stop_interrupted(worker->inline_state, JOBQ__STOP_CONNECTION);
+}
