@@ -2,7 +2,7 @@
  *
  * Decodes the job and event messages that the scheduler encodes for the process that runs handlers.
  *
- * A message is a jobq__job_message (ipc/shm.h) followed by strings without terminators: id, queue,
+ * A message is a jobq__job_message (ipc/messages.h) followed by unterminated strings: id, queue,
  * job name, header, event name, event data and body. The fields that end in _n are their lengths. A
  * large body is in a separate `overflow` buffer instead.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Holds a fetched job back until the store has recorded that it starts. Most jobs need none of
- * these writes (JOBQ__WRITE_AHEAD_* in ipc/shm.h):
+ * these writes (JOBQ__WRITE_AHEAD_* in ipc/delivery.h):
  *
  * - START adds the job to the worker's "running list" in the store.
  * - KEY releases the unique key of a job that is unique only until it starts.

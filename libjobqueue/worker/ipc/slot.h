@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A slot is the shared memory of one child (a process that runs handlers). Through it, the
+ * dispatcher process sends jobs and receives results, and the master process supervises the child.
+ * A body or result that is too large for the slot's ring buffers goes into an "overflow buffer". A
+ * delivery number identifies one reservation of a job.
+ *
+ * There are no locks, so any process may be killed at any time. A field's comment that begins with
+ * a process ("child: ...") names the writer. Fields have one writer unless stated otherwise.
+ */
+#ifndef JOBQ_WORKER_IPC_SLOT_H
+#define JOBQ_WORKER_IPC_SLOT_H
+
+#include <jobqueue/sys/worker.h>
+
+#include "core/job/log.h"
+#include "util/usage.h"
+#include "worker/ipc/ring.h"
+#include "worker/ipc/run_entry.h"
+
+/* Life cycle of a slot (slot.c):
+ *
+ *   FREE --fork--> STARTING --child is ready--> LIVE --reaped--> DEAD --results stored--> FREE */
+enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
+
+enum { JOBQ__SLOT_CAPACITY = 2048 }; /* how many jobs a slot can track at once */
+
+/* Why the master killed a child (kill_kind). */
+enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY };
+
+/* Buffer sizes for a child's fatal error message and a job's encoded error. */
+enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536 };
+
+/* Values of a slot's `vetoed`. The child accepts no jobs, because a listener of the `looping` event
+ * (emitted before each job, as in Laravel) has returned false or has failed. */
+enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
+
+/* Values of `sleeping`. ASLEEP_ON_FD: the child runs an event loop and is woken through the slot's
+ * pipe. */
+enum { JOBQ__AWAKE, JOBQ__ASLEEP, JOBQ__ASLEEP_ON_FD };
+
+/* One child's area of the shared memory. slot.c shows what follows this struct. */
+typedef struct {
+    jobq__atomic_u32 state; /* JOBQ__SLOT_* */
+    /* Set before the first fork: the maximum number of concurrent jobs, and the write end of the
+     * wakeup pipe (-1 = none). */
+    uint32_t concurrency;
+    int wakeup_fd;
+    /* Child: the encoded error that belongs to the latest recorded_outcome of a run entry. */
+    char recorded_error[JOBQ__RECORDED_ERROR_SIZE];
+    jobq_trace trace; /* child: the stack trace of where it died */
+
+    /* jobq__slot_clear zeroes everything from here on. The two large fields above are left out,
+     * because writing to them would make the kernel allocate their pages. */
+
+    /* The process, from its start to its exit. */
+    jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
+    _Atomic int32_t pid;               /* master */
+    _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
+    jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
+    jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
+    jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
+    jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
+    jobq__atomic_u32 lost_connection;  /* child: a database connection is unusable */
+    jobq__atomic_u32 retiring;         /* child: will exit after the running job */
+    jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
+    /* child or master: the child will retire soon, so its replacement is forked in advance */
+    jobq__atomic_u32 recycle_due;
+
+    /* The running jobs. An async child can have several. */
+    jobq__run run;              /* the first entry; see jobq__slot_run */
+    jobq__atomic_u32 runs_used; /* child: high-water mark of the run entries */
+
+    /* Why the child has died. */
+    jobq__atomic_u32 interrupted; /* child: it exits because a job was interrupted */
+    /* The master writes these two before it kills the child. */
+    jobq__atomic_u32 kill_kind;       /* JOBQ__KILL_* */
+    jobq__atomic_u64 killed_delivery; /* the delivery that caused the kill */
+    jobq__atomic_u32 fatal_n;         /* child: length of its fatal error message, written last */
+    char fatal[JOBQ__FATAL_SIZE];
+    /* Child: the length and delivery number of recorded_error. The number is written last. */
+    jobq__atomic_u32 recorded_error_n;
+    jobq__atomic_u64 recorded_error_delivery;
+
+    /* For the worker's log. */
+    bool has_json_output; /* master, before the fork: the child's stdout is logged as JSON */
+    /* Child, if has_json_output: the job whose output is in the stdout pipe, or "". */
+    char output_job_id[JOBQ_ID_SIZE];
+    char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
+
+    /* An entry for each delivery that was sent to this child (job_state.h). */
+    jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY]; /* JOBQ__ASSIGNED, JOBQ__RUNNING, ... */
+    jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY];  /* dispatcher: JOBQ__MARK_* */
+
+    /* Bytes in the overflow buffer for bodies. The dispatcher sets it and the child resets it. */
+    jobq__atomic_i64 overflow_used;
+    /* Length and delivery number of the result in the overflow buffer. The child sets the number
+     * last. The dispatcher resets both once the result is stored. */
+    jobq__atomic_i64 large_result_n;
+    jobq__atomic_u64 large_result_owner;
+
+    /* Counters and measurements. */
+    jobq__atomic_u32 progress_updates; /* child: incremented with each progress report */
+    jobq__atomic_i64 jobs_run;         /* child: handlers it ran */
+    jobq__usage_meter meter;           /* child: measures a job's CPU time and memory */
+    jobq_usage final_usage;            /* master, before DEAD: of the job that was running */
+
+    /* Child: the options (tries, timeout, ...) of a handler that was not registered in advance. The
+     * child looks them up for the dispatcher, which schedules the job (scheduler/resolve.h). */
+    jobq__policy resolved_policy;
+
+    jobq__ring jobs, results; /* of jobq__job_message and of jobq__result_message */
+} jobq__slot;
+
+enum {
+    JOBQ__JOB_RING_SIZE = 256 * 1024,
+    JOBQ__RESULT_RING_SIZE = 256 * 1024,
+    /* Larger bodies and results use the overflow buffers. */
+    JOBQ__RING_BODY_MAX = JOBQ__JOB_RING_SIZE / 4,
+    JOBQ__RING_RESULT_MAX = JOBQ__RESULT_RING_SIZE / 4,
+    JOBQ__CACHE_LINE = 64 /* the alignment of the rings */
+};
+
+/* Returns the address from which the slot's rings count the offsets of their data. */
+static inline char *jobq__slot_base(jobq__slot *slot)
+{
+    return (char *)slot;
+}
+
+/* Returns run entry i. All but the first are located after the rings. */
+jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i);
+/* Returns the run entry with this delivery number, or NULL. */
+jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number);
+uint32_t jobq__slot_running(const jobq__slot *slot); /* number of running jobs */
+uint64_t jobq__slot_oldest(const jobq__slot *slot);  /* lowest running delivery number, or 0 */
+jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i); /* of run entry i */
+
+/* Wakes the child. Makes a system call only if the child is sleeping. */
+void jobq__slot_wake(jobq__slot *slot);
+/* Child: sleeps until it is woken or the timeout expires. `seen` is the value that slot->wakeup had
+ * before the child looked for work, so that a wakeup in between is not missed. */
+void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms);
+
+void jobq__slot_clear(jobq__slot *slot); /* resets the slot to FREE */
+/* Frees the overflow buffer for bodies and returns its pages to the kernel. */
+void jobq__slot_release_body(jobq__slot *slot, char *overflow);
+/* Does the same for the result buffer. */
+void jobq__slot_release_result(jobq__slot *slot, char *overflow);
+
+#endif
