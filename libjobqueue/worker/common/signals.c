@@ -11,9 +11,6 @@
  * - The dispatcher fetches jobs for the children. It runs no jobs, and so uses SIG_IGN.
  *
  * SIGURG interrupts the running job of a child or inline worker, for example at its timeout.
- *
- * A job may change signal handlers, timers or the signal mask. Their state before the first job is
- * saved as the baseline, and is restored between jobs.
  */
 #include "worker/common/signals.h"
 
@@ -23,7 +20,6 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #include "util/error.h"
@@ -55,24 +51,6 @@ static struct {
     bool has_sigurg; /* an inline worker has installed its SIGURG handler */
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
-
-static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
-enum { TIMERS = JOBQ_ARRAY_LENGTH(timers) };
-
-/* The signals whose handlers are restored between jobs. Faults and real-time signals are left out,
- * because a runtime that a job loads, such as a JVM, installs handlers for them once and depends on
- * them. */
-static const int restored[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,   SIGPIPE, SIGALRM,
-                               SIGTERM, SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN,   SIGTTOU, SIGURG,
-                               SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
-enum { RESTORED = JOBQ_ARRAY_LENGTH(restored) };
-
-static struct {
-    bool saved;
-    bool timer_running[TIMERS];
-    struct sigaction actions[RESTORED];
-    sigset_t mask;
-} baseline;
 
 /* Set while a wakeup byte is in the pipe, so that repeated wakeups cannot fill it. */
 static atomic_bool wakeup_pending;
@@ -134,7 +112,7 @@ static void on_interrupt(int signal_number)
     errno = saved_errno;
 }
 
-/* ---- the master and the inline worker -------------------------------------------------------- */
+/* ---- installing the handlers ----------------------------------------------------------------- */
 
 static void set_handler(int signal_number, void (*handler)(int), int flags, struct sigaction *old)
 {
@@ -169,7 +147,7 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? MASTER : INLINE;
-    baseline.saved = false;
+    jobq__signals_forget_baseline();
     atomic_store(&wakeup_pending, false);
     installed.owner = getpid();
     sigemptyset(&unblock);
@@ -196,6 +174,35 @@ void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
     interrupt_user_data = user_data;
     set_handler(SIGURG, on_interrupt, 0, &installed.old_sigurg);
     installed.has_sigurg = true;
+}
+
+/* Installs and unblocks the worker's handlers again before the first job, because the
+ * application's `child.started` listener may have changed them. */
+void jobq__signals_reinstall(void)
+{
+    const bool is_child = installed.mode == NO_PIPE;
+    sigset_t unblock;
+
+    sigemptyset(&unblock);
+    if (is_child || installed.has_sigurg) {
+        set_handler(SIGURG, on_interrupt, 0, NULL);
+        sigaddset(&unblock, SIGURG);
+    }
+    for (size_t i = 0; i < WATCHED; i++) {
+        if (installed.mode == INLINE && is_taken_over(i)) {
+            set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
+            sigaddset(&unblock, watched[i].signal_number);
+        }
+    }
+    pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
+}
+
+bool jobq__signals_is_own(int signal_number)
+{
+    for (size_t i = 0; i < WATCHED; i++)
+        if (watched[i].signal_number == signal_number)
+            return is_handled_in_mode(i);
+    return false;
 }
 
 static void close_pipe(void)
@@ -303,116 +310,6 @@ void jobq__signals_handle_fatal(void (*handler)(int))
         if (signals[i] == JOBQ__TRACE_SIGNAL ||
             (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL))
             sigaction(signals[i], &action, NULL);
-}
-
-/* ---- the baseline ---------------------------------------------------------------------------- */
-
-/* Installs and unblocks the worker's handlers again before the baseline is saved, because the
- * application's `child.started` listener may have changed them. */
-static void reinstall_own_handlers(void)
-{
-    const bool is_child = installed.mode == NO_PIPE;
-    sigset_t unblock;
-
-    sigemptyset(&unblock);
-    if (is_child || installed.has_sigurg) {
-        set_handler(SIGURG, on_interrupt, 0, NULL);
-        sigaddset(&unblock, SIGURG);
-    }
-    for (size_t i = 0; i < WATCHED; i++) {
-        if (installed.mode == INLINE && is_taken_over(i)) {
-            set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
-            sigaddset(&unblock, watched[i].signal_number);
-        }
-    }
-    pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
-}
-
-static void save_baseline(void)
-{
-    struct itimerval timer;
-
-    reinstall_own_handlers();
-    for (size_t i = 0; i < TIMERS; i++)
-        baseline.timer_running[i] =
-            getitimer(timers[i], &timer) == 0 && (timer.it_value.tv_sec || timer.it_value.tv_usec);
-    for (size_t i = 0; i < RESTORED; i++)
-        sigaction(restored[i], NULL, &baseline.actions[i]);
-    sigemptyset(&baseline.mask);
-    pthread_sigmask(SIG_SETMASK, NULL, &baseline.mask);
-    baseline.saved = true;
-}
-
-static bool is_own_signal(int signal_number)
-{
-    for (size_t i = 0; i < WATCHED; i++)
-        if (watched[i].signal_number == signal_number)
-            return is_handled_in_mode(i);
-    return false;
-}
-
-/* Discards the signals that are pending only because a job has blocked them. A SIGALRM, for
- * example, would kill the process as soon as it is unblocked. The worker's own signals are kept, so
- * that an inline worker still sees a SIGTERM. */
-static void discard_signals_blocked_by_job(void)
-{
-    sigset_t pending;
-    struct sigaction old;
-
-    sigpending(&pending);
-    for (int signal_number = 1; signal_number < NSIG; signal_number++) {
-        const bool was_blocked_by_job = sigismember(&pending, signal_number) == 1 &&
-                                        !sigismember(&baseline.mask, signal_number);
-
-        if (was_blocked_by_job && !is_own_signal(signal_number)) {
-            set_handler(signal_number, SIG_IGN, 0, &old); /* ignoring a signal discards it */
-            sigaction(signal_number, &old, NULL);
-        }
-    }
-}
-
-/* The first call saves the baseline. Later calls return the timers and the mask to it. */
-void jobq__signals_reset_timers_and_mask(void)
-{
-    static const struct itimerval stopped;
-    sigset_t mask;
-
-    if (!baseline.saved) {
-        save_baseline();
-        return;
-    }
-    for (size_t i = 0; i < TIMERS; i++)
-        if (!baseline.timer_running[i])
-            setitimer(timers[i], &stopped, NULL);
-    mask = baseline.mask; /* for memcmp, because the next call fills only a part of the set */
-    pthread_sigmask(SIG_SETMASK, NULL, &mask);
-    if (memcmp(&mask, &baseline.mask, sizeof(mask)) == 0)
-        return;
-
-    discard_signals_blocked_by_job();
-    /* The signals that are still pending must reach the worker's handlers, not the job's. */
-    jobq__signals_reset_handlers(/* all */ false);
-    pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
-}
-
-static bool has_sigchld_handler(void)
-{
-    struct sigaction current;
-
-    return sigaction(SIGCHLD, NULL, &current) == 0 && current.sa_handler != SIG_DFL &&
-           current.sa_handler != SIG_IGN;
-}
-
-/* Restores the baseline's handlers. Unless `all` is set, a SIGCHLD handler stays, because an event
- * loop such as libuv installs it only once, for its first subprocess. */
-void jobq__signals_reset_handlers(bool all)
-{
-    for (size_t i = 0; baseline.saved && i < RESTORED; i++) {
-        const bool keeps_handler = !all && restored[i] == SIGCHLD && has_sigchld_handler();
-
-        if (!keeps_handler)
-            sigaction(restored[i], &baseline.actions[i], NULL);
-    }
 }
 
 /* ---- the self-pipe --------------------------------------------------------------------------- */

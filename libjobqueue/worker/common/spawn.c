@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes the worker's command line again, for two purposes:
+ * Implements the option preload=false, with which each child of a pool loads the application itself
+ * by executing the worker's command line. exec discards the pool's shared memory (ipc/shm.h), so
+ * that memory is passed in a file:
  *
- * - A supervisor starts a whole new worker (jobq__spawn_worker).
- * - With preload=false, each child of a pool loads the application itself. exec discards the pool's
- *   shared memory (ipc/shm.h), so the master process first moves that memory into a file
- *   (jobq__spawn_prepare). A forked child executes the command (jobq__spawn_exec), and the new
- *   program maps the inherited file (jobq__spawn_attach).
+ * 1. The master process moves the memory into the file (jobq__spawn_prepare).
+ * 2. A forked child executes the command (jobq__spawn_exec).
+ * 3. The new program maps the inherited file (jobq__spawn_attach).
  *
  * The file contains a one-page header, the control block (the pool's common state), one slot (state
  * and ring buffers) per child, the buffers for large job bodies, and those for large results.
@@ -21,126 +21,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/launch.h"
 #include "util/platform.h"
-#include "worker/common/signals.h"
-
-enum { EXIT_CANNOT_EXECUTE = 127 }; /* as in a shell */
-
-/* Changes to the directory. Already being in it also counts as success, because a service manager
- * or sudo may start a worker in a directory that its user is not allowed to enter. */
-static bool enter_directory(const char *directory)
-{
-    char current[PATH_MAX];
-
-    return chdir(directory) == 0 ||
-           (errno == EACCES && getcwd(current, sizeof(current)) && strcmp(current, directory) == 0);
-}
-
-/* ---- a new worker ---------------------------------------------------------------------------- */
-
-/* Closes all descriptors except the standard streams, the two given ones, and those that this
- * process was started with. The latter are tracked only below JOBQ__LAUNCH_FD_LIMIT. */
-static void close_other_fds(int keep, int keep_too)
-{
-    int last = keep > keep_too ? keep : keep_too;
-
-    last = last > JOBQ__LAUNCH_FD_LIMIT ? last : JOBQ__LAUNCH_FD_LIMIT;
-    for (int fd = STDERR_FILENO + 1; fd <= last; fd++)
-        if (fd != keep && fd != keep_too && !jobq__launch_inherited(fd))
-            close(fd);
-    jobq__os_close_range((unsigned)last + 1, ~0U);
-}
-
-/* In its own process group, the new worker gets a terminal's signals only once, from its parent.
- * As a background group it must not read from the terminal. */
-static void leave_terminal(void)
-{
-    const int null = isatty(STDIN_FILENO) == 1 ? open("/dev/null", O_RDONLY) : -1;
-
-    setpgid(0, 0);
-    if (null >= 0)
-        dup2(null, STDIN_FILENO);
-}
-
-typedef struct {
-    const char *directory, *program;
-    char **arguments, **environment;
-    pid_t parent;
-    int fd;        /* stays open in the new worker */
-    int errors[2]; /* carries errno to the parent; a successful exec closes it */
-} launch_params;
-
-/* Runs after a fork of a process that may have threads, so it allocates nothing. */
-static _Noreturn void execute(const launch_params *launch)
-{
-    leave_terminal();
-    close_other_fds(launch->fd, launch->errors[1]);
-    fcntl(launch->fd, F_SETFD, 0);
-    if (JOBQ__LINUX) /* elsewhere this uses a thread, which would not survive exec */
-        jobq__os_kill_on_parent_exit();
-    jobq__signals_reset_for_exec();
-    environ = launch->environment;
-    if (getppid() == launch->parent && enter_directory(launch->directory))
-        execvp(launch->program, launch->arguments);
-
-    if (write(launch->errors[1], &errno, sizeof(errno)) < 0)
-        _exit(1);
-    _exit(EXIT_CANNOT_EXECUTE);
-}
-
-/* Returns the pid once the exec has succeeded, or -1 with errno set. */
-static pid_t fork_and_execute(launch_params *launch)
-{
-    sigset_t all, before;
-    int error = 0;
-    pid_t pid;
-
-    if (jobq__os_socket_pair(launch->errors) != 0)
-        return -1;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    pid = fork();
-    if (pid == 0)
-        execute(launch);
-    error = pid < 0 ? errno : 0;
-    close(launch->errors[1]);
-    if (pid > 0 && read(launch->errors[0], &error, sizeof(error)) > 0)
-        waitpid(pid, NULL, 0);
-    close(launch->errors[0]);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    errno = error;
-    return error ? -1 : pid;
-}
-
-pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
-{
-    launch_params launch = {.directory = directory,
-                            .environment = jobq__launch_environment(variable),
-                            .fd = fd,
-                            .parent = getpid()};
-    pid_t pid = -1;
-
-    launch.arguments = jobq__launch_command(&launch.program);
-    if (!launch.arguments || !launch.environment) {
-        jobq__error_set(JOBQ_EIO, "the command line of this process is not known");
-    } else {
-        pid = fork_and_execute(&launch);
-        if (pid < 0)
-            jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", launch.program, directory,
-                            strerror(errno));
-    }
-    jobq__free(launch.arguments);
-    jobq__free(launch.environment);
-    return pid;
-}
-
-/* ---- a child (preload=false) ----------------------------------------------------------------- */
 
 /* The value of this environment variable is the following numbers, separated by spaces. The pid
  * distinguishes the child from programs that the application starts while it loads, which inherit
@@ -253,6 +139,14 @@ static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
         fcntl(shared->slot_wakeups[slot][end], F_SETFD, flags);
 }
 
+bool jobq__spawn_enter_directory(const char *directory)
+{
+    char current[PATH_MAX];
+
+    return chdir(directory) == 0 ||
+           (errno == EACCES && getcwd(current, sizeof(current)) && strcmp(current, directory) == 0);
+}
+
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
 {
     const jobq__shared *shared = &worker->shared;
@@ -266,12 +160,10 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
     set_pipe_flags(shared, slot, 0);
     errno = ENOENT; /* reported if the command line is not known */
     if (arguments && setenv(child_variable, value, 1) == 0 &&
-        enter_directory(jobq__launch_directory()))
+        jobq__spawn_enter_directory(jobq__launch_directory()))
         execv(jobq__launch_executable(path, sizeof(path)), arguments);
     jobq__free(arguments);
 }
-
-/* ---- after exec ------------------------------------------------------------------------------ */
 
 static pid_t attached_pid; /* identifies the child after it has removed the variable */
 

@@ -19,8 +19,8 @@
 #include "util/error.h"
 #include "util/platform.h"
 #include "util/str.h"
-#include "worker/common/spawn.h"
 #include "worker/pools/release.h"
+#include "worker/pools/spawn_worker.h"
 
 /* What these signals mean to a worker. For a restart, it finishes its running jobs and exits. */
 enum { PAUSE_SIGNAL = SIGUSR2, RESTART_SIGNAL = SIGHUP };
