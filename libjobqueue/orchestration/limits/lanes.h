@@ -1,118 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps jobs whose limit is full from holding up the other jobs of their queue.
+ * Divides a group's waiting jobs into "lanes", so that jobs whose limit is full do not hold up the
+ * others.
  *
- * Suppose that at most 2 Export jobs run at once, and that jobs are grouped by customer. A job
- * name, tag or argument with such a limit, or with a pause, is a "selector". Each group's waiting
- * (blocked) jobs are divided into "lanes" by the selectors that they match:
+ * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer. A job
+ * name, tag or argument with a limit or pause, here Export, is a "selector". Jobs with the same
+ * selectors share a lane, so Alice's mails can pass her exports:
  *
- *     group   lane       jobs
- *     alice   (base)     Mail, Mail       new jobs, and those that match no selector
- *     alice   {Export}   Export, Export
- *     bob     {Export}   Export
+ *     group   lane       jobs             condition (what the lane waits for)
+ *     alice   (base)     Mail, Mail       none
+ *     alice   {Export}   Export, Export   room in the limit of Export
+ *     bob     {Export}   Export           room in the limit of Export
  *
- * Alice's mails can thus pass her exports. The two {Export} lanes wait for the same thing, so they
- * are in one "wait list". That list is read only while fewer than 2 exports are ready or running,
- * so waiting exports cost nothing.
- *
- * This state is stored in the queue's sorted key-value map. Workers update it in "rounds", each of
- * which is one transaction (`txn`) on that map:
- *
- * 1. Decode the queue's state: 1 of 2 exports is in use, and there is a wait list for {Export}.
- * 2. Read that list, because its limit has room. Alice is first, so decode her lanes.
- * 3. "Admit" her first export, which makes it ready, and count it against the limit.
- * 4. Update the wait lists, and encode the state again.
- *
- * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
+ * The lanes are stored in their group's record. A lane with a condition also has a key in that
+ * condition's "wait list" (wait_list.h), an index that is sorted by `turn`, the lane's place in
+ * line. Both are updated in each "round", a transaction that makes the allowed jobs ready.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
 
-#include "orchestration/limits/selectors.h"
-#include "orchestration/limits/usage.h"
+#include "orchestration/limits/selector_state.h"
 
 /* A "turn" is a place in line: the group or lane with the lowest is served first. A group's turn
  * grows each time that it is served (fairness.h). */
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
-
-/* What a lane's next job waits for, apart from the limits of its group and queue. */
-typedef struct {
-    jobq_slice selectors; /* the limit of each must allow another job */
-    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. While workers are busy
-     * with ready jobs of priority 5, a less urgent job would occupy its limit without starting. The
-     * round then has a `min_priority` of 5, and skips the lanes below that. */
-    uint8_t priority;
-} jobq__condition;
-
-/* ---- the state of a queue -------------------------------------------------------------------- */
-
-/* A selector's limit and how much of it is in use, such as 1 of 2 exports. */
-typedef struct jobq__selector_usage {
-    struct jobq__selector_usage *next;
-    jobq_slice id;
-    jobq__usage usage;
-} jobq__selector_usage;
-
-/* The lanes with the same condition. Each has a key (condition, turn, lane name) in the queue's
- * sorted key-value map, so reading a range of keys finds the lanes that are next. */
-typedef struct jobq__wait_list {
-    struct jobq__wait_list *next;
-    jobq__condition condition;
-    bool has_keys; /* may be stale: only reading the list shows that its last key is gone */
-
-    /* The remaining fields last for one round. */
-
-    /* Whether a lane of the jobs without a group (the "default group") is in this list. Such a lane
-     * needs no key, because every round loads that group anyway. */
-    bool has_default_group_lane;
-    jobq_kv_range page; /* the keys that this round has read */
-} jobq__wait_list;
-
-/* The usages and wait lists of one queue. Set `txn` and `rules` before calling any function. */
-typedef struct {
-    jobq__txn *txn;
-    const jobq__shared_rules *rules; /* the configured limits and pauses */
-    jobq__selector_usage *usages;
-    jobq__wait_list *lists;
-} jobq__queue_lanes;
-
-/* Loads the usages and the wait lists' conditions from the queue's stored record. */
-void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
-/* Records this round's job starts for the rate limits, and sets timers for when those limits allow
- * more. Returns whether any selector's limit is in use. */
-bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
-/* Returns the bytes that jobq__queue_lanes_decode reads. End the round first. */
-jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
-
-/* ---- the limits of selectors ----------------------------------------------------------------- */
-
-/* Returns one selector's limit and how much of it is in use. */
-jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
-/* Updates the usage of each selector, for example after `count` jobs were admitted or have ended.
- * The flags (JOBQ_ADMISSION_*) say how those jobs counted against limits before, and do now. */
-void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
-                                  uint8_t new_flags, int64_t count);
-/* Returns how many more jobs all of the selectors allow, or INT32_MAX if none has a limit or
- * pause. */
-int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
-/* Whether any of the selectors has a rate limit. */
-bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
-
-/* ---- finding lanes that can proceed ---------------------------------------------------------- */
-
-/* Whether the selectors allow another job, and the priority is at least `min_priority`. */
-bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
-                           uint8_t min_priority);
-/* Whether a lane in any wait list could have a job admitted. The lists must be up to date
- * (jobq__lanes_update_keys). */
-bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
-
-/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
-jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit);
-/* Returns the lane's name in the i-th key of the list's page. `turn_out` may be NULL. */
-jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out);
-
-/* ---- the lanes of a group -------------------------------------------------------------------- */
 
 typedef struct jobq__lane {
     struct jobq__lane *next;

@@ -43,7 +43,7 @@ typedef enum {
     /* limits/. A group is a set of jobs that share limits, such as those of one customer. */
     JOBQ__KEY_GROUP = 'g',        /* a group's use of its limits */
     JOBQ__KEY_RUNNABLE = 'r',     /* a group that may start a job, sorted by whose turn it is */
-    JOBQ__KEY_WAIT_LIST = 'h',    /* jobs that wait for the same condition (limits/lanes.h) */
+    JOBQ__KEY_WAIT_LIST = 'h',    /* jobs that wait for the same condition (limits/wait_list.h) */
     JOBQ__KEY_QUEUE_STATE = 'q',  /* the whole queue's use of its limits */
     JOBQ__KEY_GROUP_RULE = 'l',   /* the limits that are set for one group */
     JOBQ__KEY_SHARED_RULES = 'L', /* all other limits that are set in the queue */

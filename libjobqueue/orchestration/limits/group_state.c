@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Loads and saves the counters behind the concurrency and rate limits of one group of jobs. A job
+ * with a limit starts out "blocked". A "round" is one transaction that loads this state, admits
+ * (makes ready) the jobs that the limits allow, and saves the state again.
+ *
+ * Suppose that each customer's jobs are a group with a concurrency of 2, and that "acme" has one
+ * running job and five blocked ones. The queue's sorted key-value map then has:
+ *
+ *     GROUP, "acme"            its usage (1 of 2 slots), its 5 blocked jobs, and its turn, say 70
+ *     RUNNABLE, 70, "acme"     an index entry, present while the group could start another job
+ *
+ * The group with the lowest turn is served next (fairness.h), so a round reads only the start of
+ * the index. The keys of an idle group are deleted.
+ */
+#include "orchestration/limits/group_state.h"
+
+#define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
+
+jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_RUNNABLE);
+    jobq__encode_int(key, turn);
+    jobq__buf_add(key, group.p, group.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__runnable_key_group(jobq_slice key)
+{
+    jobq__decoder in = jobq__decoder_of(key);
+
+    jobq__decode_byte(&in); /* JOBQ__KEY_RUNNABLE */
+    jobq__decode_int(&in);  /* the turn */
+    return jobq__decode_rest(&in);
+}
+
+jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
+{
+    const jobq_slice prefix = jobq__txn_key(txn, JOBQ__KEY_RUNNABLE, jobq__slice(NULL, 0));
+
+    return jobq__txn_prefix_range(txn, prefix, limit);
+}
+
+/* Adds, moves or deletes the group's key in the RUNNABLE index. runnable_turn is the turn in the
+ * stored key, or 0 if there is no key.
+ *
+ * A group's blocked jobs wait in "lanes", and all start in the lane group->base. If the job name
+ * Export has its own limit, acme's exports move to another lane, so that they do not hold up its
+ * other jobs. RUNNABLE covers only the base lane. A "conditional" lane, which waits for a selector
+ * or for more urgent jobs, is in a wait list instead. */
+static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
+{
+    const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
+                             !jobq__lane_is_conditional(&group->base);
+    const int64_t turn = is_runnable ? group->turn : 0;
+
+    if (turn == group->runnable_turn)
+        return;
+    if (group->runnable_turn) {
+        jobq__txn_delete(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
+        queue->runnable_groups--;
+    }
+    if (turn) {
+        jobq__txn_put(txn, jobq__runnable_key(txn, turn, group->name), jobq__slice_text(""));
+        queue->runnable_groups++;
+    }
+    group->runnable_turn = turn;
+}
+
+/* Returns the group's name, which follows the byte for the kind of key. */
+jobq_slice jobq__key_group(jobq_slice key)
+{
+    return jobq__slice((const char *)key.p + 1, key.n - 1);
+}
+
+void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
+{
+    jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));
+    jobq__txn_prefetch(txn, jobq__group_rule_key(txn, name));
+}
+
+bool jobq__group_has_room(const jobq__group_state *group)
+{
+    return !group->unreadable && jobq__usage_room(&group->usage) > 0;
+}
+
+/* `arrived` and `taken` are running totals of the jobs that have entered and left the base lane. */
+void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken)
+{
+    group->arrived = arrived;
+    group->taken = taken;
+    group->base.has_jobs = arrived > taken;
+}
+
+/* Corrects the number of jobs in the base lane to `count`, for example after blocked jobs were
+ * deleted. Correcting 10 arrived and 4 taken to 2 jobs gives 12 arrived and 10 taken.
+ *
+ * The totals must never decrease. A later round may still get the store's report "the lane was
+ * empty when `arrived` was 10", and raise `taken` to 10. That must not hide the 2 jobs. */
+void jobq__group_recount(jobq__group_state *group, int64_t count)
+{
+    if (group->arrived - group->taken != count)
+        jobq__group_set_counts(group, group->arrived + count, group->arrived);
+}
+
+/* out->name must be set. Returns false if the record is unreadable. */
+bool jobq__group_state_decode(jobq__txn *txn, jobq_slice value, const jobq__rule *rule,
+                              jobq__group_state *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->was_active = value.p != NULL;
+    out->arrived = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->taken = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
+    out->runnable_turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
+    jobq__lanes_decode(txn, &in, out->name, &out->base);
+    out->base.has_jobs = out->arrived > out->taken;
+    out->usage = jobq__usage_decode(&in, rule, txn->now_ms);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
+}
+
+jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
+                                         jobq_slice name)
+{
+    const jobq_slice value = jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));
+    jobq__group_state group = {.name = name};
+    jobq__rule rule;
+
+    if (!jobq__rule_for_group(txn, &queue->rules, name, &rule))
+        group.unreadable = "the group's limit";
+    if (!jobq__group_state_decode(txn, value, &rule, &group))
+        group.unreadable = "the group's state";
+    return group;
+}
+
+void jobq__group_state_put(jobq__txn *txn, jobq_slice key, const jobq__group_state *group)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_int(value, group->arrived);
+    jobq__encode_int(value, group->taken);
+    jobq__encode_int(value, group->turn);
+    jobq__encode_int(value, group->runnable_turn);
+    jobq__lanes_encode(value, &group->base);
+    jobq__usage_encode(value, &group->usage);
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+static bool has_blocked_jobs(const jobq__group_state *group)
+{
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (lane->has_jobs)
+            return true;
+    return false;
+}
+
+/* Writes or deletes the group's record and index keys, and updates the counts of groups in
+ * `queue`. */
+void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
+{
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
+    const bool has_waiting = has_blocked_jobs(group);
+    const bool is_active = has_waiting || !jobq__usage_is_zero(&group->usage);
+
+    if (group->unreadable)
+        return;
+    update_runnable_key(txn, queue, group);
+    jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
+                            jobq__group_has_room(group));
+    /* Jobs that were pushed without a group are in the default group, which users do not see. */
+    if (!jobq__group_is_user_defined(group->name))
+        queue->has_default_group = is_active;
+    jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
+    queue->active_groups += is_active - group->was_active;
+    if (is_active)
+        jobq__group_state_put(txn, key, group);
+    else
+        jobq__txn_delete(txn, key);
+}

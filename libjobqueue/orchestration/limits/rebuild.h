@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Rebuilds the stored counters behind concurrency and rate limits when their record is damaged.
+ * There is one record for each group of jobs, such as a customer's, and one with the queue's
+ * totals.
+ */
+#ifndef JOBQ_ORCHESTRATION_LIMITS_REBUILD_H
+#define JOBQ_ORCHESTRATION_LIMITS_REBUILD_H
+
+#include "orchestration/coordinator/txn/txn.h"
+
+/* Rebuilds the state of a group, or of the queue if group.p is NULL, if it cannot be decoded. The
+ * queue's counts become the sums of its groups. A group forgets its ready and running jobs, and
+ * assumes that it has waiting ones. Both forget the recent starts that count towards a rate. */
+void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group);
+
+#endif

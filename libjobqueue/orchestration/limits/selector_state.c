@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tracks a queue's limits on job names, tags and arguments ("selectors"). If at most 2 Export jobs
+ * may run at once, the queue's stored record has two things for the selector Export:
+ *
+ * - its usage, such as 1 of 2 exports;
+ * - whether it has a "wait list", an index of the waiting exports (wait_list.h). An entry of that
+ *   list is a "lane", the exports of one group, such as a customer.
+ *
+ * Workers apply limits in "rounds". A round is one transaction (`txn`) that decodes this state,
+ * admits (makes ready) the jobs that it allows, and encodes it again.
+ *
+ * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
+ */
+#include "orchestration/limits/selector_state.h"
+
+#include "driver/common.h"
+
+/* In a record, each element of a list is preceded by MORE, and the last is followed by END. */
+enum { END, MORE };
+
+/* Finds the selector's usage, or adds an unused one. Returns NULL after an error. */
+static jobq__usage *find_or_add_usage(jobq__queue_lanes *queue, jobq_slice id)
+{
+    jobq__selector_usage **link = &queue->usages;
+
+    for (; *link; link = &(*link)->next)
+        if (jobq__slice_equal((*link)->id, id))
+            return &(*link)->usage;
+    *link = jobq__txn_alloc(queue->txn, sizeof(**link));
+    if (!*link)
+        return NULL;
+    (*link)->id = id;
+    (*link)->usage.rule = jobq__rule_for_selector(queue->txn, queue->rules, id);
+    /* Repairing a damaged queue record drops the selectors' counts, so jobs may end that were never
+     * counted here. This flag keeps the counts from becoming negative. */
+    (*link)->usage.may_undercount = true;
+    return &(*link)->usage;
+}
+
+jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
+{
+    const jobq__usage *usage = find_or_add_usage(queue, id);
+
+    return usage ? *usage : (jobq__usage){0};
+}
+
+/* Records that `count` jobs have, for example, become ready or ended. The flags (JOBQ_ADMISSION_*)
+ * say how those jobs counted against limits before, and how they count now. */
+void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
+                                  uint8_t new_flags, int64_t count)
+{
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
+        jobq__usage *usage = find_or_add_usage(queue, id);
+
+        if (usage)
+            jobq__usage_change(usage, old_flags, new_flags, count);
+    }
+}
+
+/* Returns how many more jobs the strictest of the selectors allows. */
+int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
+{
+    int64_t room = INT32_MAX;
+
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
+        const jobq__usage *usage = find_or_add_usage(queue, id);
+
+        room = usage ? jobq__min(room, jobq__usage_room(usage)) : 0;
+    }
+    return room;
+}
+
+bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
+{
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
+        if (jobq__selector_usage_get(queue, id).rule.rate)
+            return true;
+    return false;
+}
+
+/* Whether a lane with this condition may have a job made ready now.
+ *
+ * Priority matters as well as room. While workers are busy with ready jobs of priority 5, a less
+ * urgent job would occupy its limit without starting, so the round has a `min_priority` of 5.
+ * condition.priority is the highest priority in the lane. If that is unknown, it is
+ * JOBQ__TOP_PRIORITY, which always passes. */
+bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
+                           uint8_t min_priority)
+{
+    return condition.priority >= min_priority &&
+           jobq__selectors_room(queue, condition.selectors) > 0;
+}
+
+static bool is_same_condition(jobq__condition a, jobq__condition b)
+{
+    return a.priority == b.priority && jobq__slice_equal(a.selectors, b.selectors);
+}
+
+/* Notes that a lane waits for the condition, and adds a wait list if there is none yet.
+ *
+ * A lane's key in the list tells a round which group to load. Jobs without a group are in a hidden
+ * "default group", which every round loads anyway. `has_key` is false for the lanes of that
+ * group. */
+void jobq__wait_list_register(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
+{
+    jobq__wait_list **link = &queue->lists;
+
+    while (*link && !is_same_condition((*link)->condition, condition))
+        link = &(*link)->next;
+    if (!*link)
+        *link = jobq__txn_alloc(queue->txn, sizeof(**link));
+    if (!*link)
+        return;
+    (*link)->condition = condition;
+    if (has_key)
+        (*link)->has_keys = true;
+    else
+        (*link)->has_default_group_lane = true;
+}
+
+static bool has_lanes(const jobq__wait_list *list)
+{
+    return list->has_keys || list->has_default_group_lane;
+}
+
+/* Whether the condition of any waiting lane holds. */
+bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority)
+{
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (has_lanes(list) && jobq__condition_holds(queue, list->condition, min_priority))
+            return true;
+    return false;
+}
+
+/* Reads two lists: each selector's id with its usage, and then the condition of each wait list. */
+void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
+{
+    while (jobq__decode_byte(in) == MORE) {
+        jobq__usage *usage = find_or_add_usage(queue, jobq__decode_selectors(in));
+        jobq__decoder fields = jobq__decoder_of(jobq__decode_bytes(in));
+
+        if (usage)
+            *usage = jobq__usage_decode(&fields, &usage->rule, queue->txn->now_ms);
+        in->failed |= fields.failed;
+    }
+    while (jobq__decode_byte(in) == MORE)
+        jobq__wait_list_register(queue, jobq__condition_decode(in), /* has_key */ true);
+}
+
+static bool has_lane_waiting_for(const jobq__queue_lanes *queue, jobq_slice id)
+{
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (has_lanes(list) && jobq__selectors_include(list->condition.selectors, id))
+            return true;
+    return false;
+}
+
+/* Records this round's job starts for the rate limits. If lanes wait because a rate such as 10 per
+ * minute is used up, this sets a timer, which causes a round when the next job may start. Returns
+ * whether any selector's limit is in use. */
+bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
+{
+    bool is_in_use = false;
+
+    for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
+        /* A timer's name has the form of a lane's name, a group followed by selectors. The group is
+         * empty here, because a selector's rate applies to all groups. */
+        const jobq_slice timer_name = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
+        const bool lanes_wait_for_rate =
+            !jobq__usage_has_permit(&item->usage) && has_lane_waiting_for(queue, item->id);
+
+        jobq__usage_end_round(queue->txn, &item->usage, timer_name, lanes_wait_for_rate);
+        is_in_use |= !jobq__usage_is_zero(&item->usage);
+    }
+    return is_in_use;
+}
+
+/* The reverse of jobq__queue_lanes_decode. Unused selectors and lists without keys are left out. */
+jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
+{
+    jobq__buf *out = jobq__txn_encoder(queue->txn);
+    jobq__buf fields = {0};
+
+    for (const jobq__selector_usage *item = queue->usages; item; item = item->next) {
+        if (jobq__usage_is_zero(&item->usage))
+            continue;
+        jobq__buf_reset(&fields);
+        jobq__usage_encode(&fields, &item->usage);
+        out->failed |= fields.failed;
+        jobq__buf_addc(out, MORE);
+        jobq__encode_bytes(out, item->id);
+        jobq__encode_bytes(out, jobq__slice(fields.p, fields.n));
+    }
+
+    jobq__buf_free(&fields);
+    jobq__buf_addc(out, END);
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (list->has_keys) {
+            jobq__buf_addc(out, MORE);
+            jobq__condition_encode(out, list->condition);
+        }
+    jobq__buf_addc(out, END);
+    return jobq__txn_encoded(queue->txn);
+}
