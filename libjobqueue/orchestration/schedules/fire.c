@@ -9,37 +9,19 @@
  * A tick that cannot be pushed now, for example because the queue is paused or full, is "held": the
  * schedule keeps it as its next tick, and a new timer tries again. The option `missed` then decides
  * about the ticks that have piled up.
- *
- * Two later sections handle rarer cases: the store's clock has stepped back, or a tick's job was
- * dropped because the previous tick's job, with the same unique key, is still unfinished.
  */
 #include "orchestration/schedules/fire.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "core/pauses.h"
 #include "orchestration/schedules/schedule.h"
 #include "util/error.h"
-#include "util/str.h"
 
 enum {
-    MAX_MISSED_JOBS = 100,   /* missed=all pushes at most this many of the latest ticks */
     MISSED_AFTER_MS = 60000, /* missed=skip drops a tick that is later than this */
     MIN_RETRY_MS = 1000,
-    MAX_RETRY_MS = 30000,
-    CHECKS_PER_ROUND = 100 /* how many schedules correct_after_clock_change handles at once */
-};
-
-/* What a round has done for one schedule. jobq__schedules_report needs it after the commit. */
-struct jobq__tick_result {
-    const struct jobq__tick_result *next;
-    jobq_slice name;
-    int64_t missed;                /* the ticks that this round has skipped */
-    int64_t skipped;               /* the schedule's total of skipped ticks */
-    size_t first_push, push_count; /* in the commit's pushes */
-    int64_t previous_ms;           /* the last tick that was pushed before this round */
-    int64_t first_ms, last_ms;     /* the first and last tick that this round has pushed */
+    MAX_RETRY_MS = 30000
 };
 
 /* What all schedules of one round share. */
@@ -134,7 +116,7 @@ static int64_t first_tick_to_push(const jobq__schedule *schedule, const jobq__ti
 {
     const int64_t tick_ms =
         jobq__timing_skip_to_last(timing, schedule->next_ms, now_ms,
-                                  schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
+                                  schedule->missed == JOBQ__MISSED_ALL ? JOBQ__MAX_MISSED_JOBS : 1);
 
     if (schedule->missed == JOBQ__MISSED_SKIP && now_ms - tick_ms > MISSED_AFTER_MS)
         return jobq__timing_next(timing, tick_ms);
@@ -243,167 +225,6 @@ static void handle_timer(tick_state *state, jobq__timer timer)
     jobq__schedule_put(txn, &schedule);
 }
 
-/* ---- after the clock has stepped back -------------------------------------------------------- */
-
-/* Brings a schedule's next tick forward if it is too far ahead. The timer is set even if the tick
- * is unchanged, because the retry timer of a held tick may be far in the future too. */
-static void correct_schedule(jobq__txn *txn, jobq_slice key)
-{
-    jobq__schedule schedule;
-    int64_t old_next_ms;
-
-    if (!jobq__schedule_decode(jobq__txn_get(txn, key), &schedule) || schedule.is_paused ||
-        schedule.held == JOBQ__HELD_MOVING)
-        return;
-    old_next_ms = schedule.next_ms;
-    jobq__schedule_limit_next(txn, &schedule);
-    if (schedule.next_ms != old_next_ms) {
-        jobq__timer_cancel(txn, jobq__schedule_timer(schedule.name, old_next_ms));
-        jobq__schedule_put(txn, &schedule);
-    }
-    jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
-}
-
-/* Corrects one page of schedules, as far as the commit has room. If some remain, requests another
- * round and returns the key at which to continue. Otherwise it returns a NULL slice. */
-static jobq_slice correct_page(jobq__txn *txn, jobq_kv_range *page)
-{
-    size_t done = 0;
-
-    if (!jobq__txn_next_page(txn, page))
-        page->count = 0;
-    for (size_t i = 0; i < page->count; i++)
-        jobq__txn_prefetch(txn, page->items[i].key);
-    for (; done < page->count && jobq__txn_has_room(txn); done++)
-        correct_schedule(txn, page->items[done].key);
-    if (done == page->count && !page->more)
-        return jobq__slice(NULL, 0);
-
-    jobq__txn_wake_by(txn, txn->now_ms);
-    /* The next round repeats the last corrected schedule, which is harmless. */
-    return done > 0 ? page->items[done - 1].key : page->from;
-}
-
-/* If the store's clock is set back by a day, an hourly schedule would not run for a day. This
- * corrects all schedules of the queue, one page per round. The stored `clock` has the latest time
- * that was seen, and the key at which an unfinished correction continues. */
-static void correct_after_clock_change(jobq__txn *txn)
-{
-    const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
-    const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
-    const bool is_continuing = !has_stepped_back && clock.cursor.p;
-
-    if (has_stepped_back || is_continuing) {
-        jobq_kv_range page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
-        jobq_slice cursor;
-
-        if (is_continuing)
-            page.from = clock.cursor;
-        cursor = correct_page(txn, &page);
-        jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
-    }
-}
-
-/* ---- skipped runs ---------------------------------------------------------------------------- */
-
-/* Suppose that a schedule's jobs have a unique key, and the job of 1:00 is still running at 2:00.
- * The new push then "conflicts", and the store drops it. The round learns this only from the result
- * of its commit, which has already stored last_ms = 2:00. This function therefore leaves a message
- * in the queue's journal (event log). The next round reads the message, sets last_ms back to 1:00
- * and counts the tick as skipped. */
-static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
-{
-    jobq__buf *out = jobq__txn_encoder(txn);
-
-    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
-    jobq__encode_bytes(out, result->name);
-    jobq__encode_int(out, conflicts);
-    jobq__encode_int(out, result->last_ms); /* the last tick that was assumed to be pushed */
-    /* The last tick that really was pushed. All jobs of a schedule have the same unique key, so at
-     * most the first of this round has been stored. */
-    jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
-                                                                  : result->previous_ms);
-    jobq__txn_append(txn, jobq__txn_sealed(txn));
-}
-
-/* Applies a message from append_conflicts to its schedule. Ignores other entries. */
-static void apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
-{
-    jobq__decoder in = jobq__decoder_of(entry->data);
-    jobq__schedule schedule;
-    jobq_slice name;
-    int64_t conflicts, assumed_ms, pushed_ms;
-
-    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_SCHEDULES)
-        return;
-    name = jobq__decode_bytes(&in);
-    conflicts = jobq__decode_int(&in);
-    assumed_ms = jobq__decode_int(&in);
-    pushed_ms = jobq__decode_int(&in);
-    if (in.failed || name.n > JOBQ__SCHEDULE_NAME_MAX || conflicts < 1 ||
-        conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS) {
-        jobq__txn_fail_input(txn);
-    } else if (!jobq__txn_has_room(txn)) {
-        /* The commit is full, so the message goes back into the journal for the next round. */
-        jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
-        jobq__txn_append(txn, jobq__txn_sealed(txn));
-    } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
-        schedule.skipped += conflicts;
-        if (schedule.last_ms == assumed_ms)
-            schedule.last_ms = pushed_ms;
-        jobq__schedule_put(txn, &schedule);
-    }
-}
-
-static void report_skips(const jobq__tick_result *result, int64_t conflicts,
-                         jobq__skip_listener listener, void *user_data)
-{
-    const int64_t count = result->missed + conflicts;
-    char text[512];
-
-    snprintf(text, sizeof(text),
-             "Schedule \"%.*s\" skipped %" PRId64 " run%s (%" PRId64 " in total): %s%s%s",
-             (int)result->name.n, (const char *)result->name.p, count, jobq__plural(count),
-             result->skipped + conflicts,
-             conflicts > 0 ? "an earlier job with its unique key has not finished" : "",
-             conflicts > 0 && result->missed > 0 ? ", and " : "",
-             result->missed > 0 ? "no worker could push the job in time" : "");
-    listener(user_data, result->name, text);
-}
-
-/* Called after `txn` has committed. Tells the listener about skipped ticks, and stores the messages
- * about conflicts in a second transaction. Returns whether it has stored any. */
-bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
-                            jobq__skip_listener listener, void *user_data)
-{
-    jobq__txn messages;
-    bool has_appended;
-
-    if (!results)
-        return false;
-    jobq__txn_init(&messages, txn->store, txn->queue);
-    for (const jobq__tick_result *result = results; result; result = result->next) {
-        int64_t conflicts = 0;
-
-        /* A push has a positive result if it was dropped as a duplicate. */
-        for (size_t i = 0; i < result->push_count; i++)
-            conflicts += txn->commit.pushes[result->first_push + i].result > 0;
-        if (conflicts > 0)
-            append_conflicts(&messages, result, conflicts);
-        if (listener && conflicts + result->missed > 0)
-            report_skips(result, conflicts, listener, user_data);
-    }
-
-    messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
-    has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
-    if (messages.error)
-        jobq__error_clear(); /* only the count is lost */
-    jobq__txn_free(&messages);
-    return has_appended;
-}
-
-/* ---- the round ------------------------------------------------------------------------------- */
-
 void jobq__schedules_prefetch(jobq__txn *txn)
 {
     jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
@@ -418,11 +239,12 @@ const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *wa
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             jobq__txn_prefetch(txn,
                                jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
+    /* Count the jobs of earlier rounds that turned out to be duplicates (skips.h). */
     for (size_t i = 0; i < round->entry_count; i++)
-        apply_conflicts(txn, &round->entries[i]);
+        jobq__schedules_apply_conflicts(txn, &round->entries[i]);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
-    correct_after_clock_change(txn);
+    jobq__schedules_check_clock(txn);
     return state.results;
 }

@@ -164,7 +164,7 @@ jobq_slice jobq__schedule_clock_key(jobq__txn *txn)
 }
 
 /* Reads the queue's "clock" record, which has the latest time at which a schedule was written. If
- * that time is in the future, the store's clock has been set back. fire.c then corrects all of the
+ * that time is in the future, the store's clock has been set back. clock_change.c then corrects the
  * queue's schedules, and keeps its position among them in `cursor`. */
 jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
 {
@@ -172,7 +172,7 @@ jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
     jobq__schedule_clock clock = {.latest_ms = jobq__decode_int(&in)};
 
     clock.cursor = jobq__decode_cursor(&in, JOBQ__KEY_SCHEDULE);
-    /* An unreadable record is given a time in the far future. fire.c then checks all schedules,
+    /* An unreadable record is given a time in the far future. All schedules are then checked,
      * which is harmless, and writes a new record. */
     if (jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE)
         return (jobq__schedule_clock){.latest_ms = JOBQ__NEVER_MS};

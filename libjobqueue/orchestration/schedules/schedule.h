@@ -91,8 +91,8 @@ bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_recor
 /* ---- when the store's clock is set back ------------------------------------------------------ */
 
 /* If the clock goes back by a day, an hourly schedule would not run for a day. Each queue with
- * schedules has this record to detect that: `latest_ms` is then in the future, and fire.c corrects
- * the next ticks of the queue's schedules. */
+ * schedules has this record to detect that: `latest_ms` is then in the future, and clock_change.c
+ * corrects the next ticks of the queue's schedules. */
 typedef struct {
     int64_t latest_ms; /* the latest time at which jobq__schedule_put ran; 0 = never */
     jobq_slice cursor; /* the key at which an unfinished correction continues, or a NULL slice */
