@@ -26,6 +26,7 @@
 #include "core/job/result.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/steps/request_undo.h"
+#include "orchestration/steps/undo_review.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

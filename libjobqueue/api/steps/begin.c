@@ -24,7 +24,6 @@
 #include "api/steps/call.h"
 #include "api/steps/function.h"
 #include "api/steps/undo.h"
-#include "orchestration/steps/request_undo.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -22,7 +22,6 @@
 #include "api/steps/undo.h"
 
 #include "orchestration/steps/discard.h"
-#include "orchestration/steps/request_undo.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -1,29 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when a job must be undone instead of simply ending.
+ * Cancels a job whose steps must be compensated first.
  *
  * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
  * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
  * succeeded, the job completes, or the handler declares its steps final. If the job is cancelled
  * meanwhile, it must not end before the refund is made.
  *
- * Only a worker can run undos. This module therefore stores an "undo request" among the job's
- * attachments (key-value pairs that are stored with the job), and makes the job run again. The
- * file has a section for each occasion, with the helpers before their entry point:
- *
- * - jobq__cancel_by_undoing, when someone cancels the job. It is then stopped if it is running,
- *   woken if it is delayed, and retried if it is dead.
- * - jobq__undos_review, when a worker is about to record that the job is done or dead.
+ * Only a worker can run undos. jobq__cancel_by_undoing therefore stores an "undo request" among the
+ * job's attachments (key-value pairs that are stored with the job), and makes the job run again.
+ * The job is stopped if it is running, woken if it is delayed, and retried if it is dead.
  */
 #include "orchestration/steps/request_undo.h"
 
 #include <jobqueue/inspect.h>
 
-#include "core/job/job_error.h"
+#include "core/job/retry.h"
 #include "orchestration/steps/undos.h"
 #include "util/error.h"
-
-/* ---- cancellations --------------------------------------------------------------------------- */
 
 /* Prepares a store call on the job's attachments, whose reply is allocated in `memory`. With
  * `no_wait`, the call fails instead of waiting if the job is locked.
@@ -185,146 +179,4 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
     if (rc < 0)
         return rc;
     return undos.pending > 0 ? JOBQ__UNDO_REQUESTED : JOBQ__UNDO_NOT_NEEDED;
-}
-
-/* ---- when a run ends ------------------------------------------------------------------------- */
-
-/* After a run, the worker decides what to store for the job: its `disposition`. `review` describes
- * that run. If the job would end with pending undos, the disposition is changed:
- *
- * - If the job was cancelled, or its handler "gave up", it is retried to run the undos. A handler
- *   gives up by calling fail(), or by not catching the failure of a step.
- * - Otherwise it is kept as a dead job, and the user chooses whether to retry or cancel it. */
-
-/* Whether a job that is about to end with pending undos must run them now. A job `is_skipped` if
- * its chain, batch or graph was cancelled. */
-static bool must_undo(const jobq__undos *undos, jobq__cause cause,
-                      const jobq__disposition *disposition)
-{
-    if (disposition->reason == JOBQ__REASON_CANCELLED || disposition->is_skipped)
-        return true;
-    if (!undos->is_requested)
-        return cause.gives_up;
-    /* The job already has an undo request. If this run tried the undos and failed, the job stays
-     * dead. It gets another run only if this one never tried them: the request arrived while the
-     * handler was running ordinary steps (`began_step`), or the job expired before the handler was
-     * called. */
-    return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
-}
-
-/* Stores the undo request with the reason and error that the job will end with after its undos.
- * With review->class_only, the error is reduced to its class name, without message or trace. */
-static int store_request(jobq__store *store, jobq_attachments *call,
-                         const jobq__undo_review *review, uint8_t reason)
-{
-    jobq__undo_request request = {reason, review->error, call->now_ms, review->fence};
-    jobq__buf class_only = {0};
-    jobq__job_error error = {0};
-    int rc;
-
-    if (review->class_only && review->error.n > 0) {
-        jobq__job_error_read(review->error, &call->out->arena, &error);
-        jobq__job_error_write(&class_only, &(jobq__job_error){.class_name = error.class_name});
-        request.error = jobq__job_error_bytes(&class_only);
-    }
-    rc = jobq__undo_request_store(store, call, &request);
-    jobq__buf_free(&class_only);
-    return rc;
-}
-
-/* Stores the undo request, and turns the disposition into a retry with fresh counters. It also
- * withdraws the job's ordinary cancel request, which would keep the next run from starting. */
-static int continue_with_undos(jobq__store *store, jobq_attachments *call,
-                               const jobq__undo_review *review, jobq__disposition *disposition)
-{
-    const uint8_t reason = disposition->is_skipped ? JOBQ__REASON_CANCELLED : disposition->reason;
-    jobq_cancel_params withdrawal = {.id = call->id, .only_reserved = true, .withdraws = true};
-    int rc = store_request(store, call, review, reason);
-
-    /* JOBQ_ELEASE means that this worker has lost the job, and so must not change it. */
-    if (rc == 0 && call->result != JOBQ_ELEASE && reason == JOBQ__REASON_CANCELLED)
-        rc = jobq__store_cancel(store, &withdrawal);
-    if (rc < 0)
-        return rc;
-    *disposition = (jobq__disposition){.op = JOBQ_OP_RETRY,
-                                       .cause = disposition->cause,
-                                       .counters = disposition->counters,
-                                       .begins_undos = true};
-    jobq__retry_reset_counters(&disposition->counters);
-    disposition->counters.suspensions++; /* count the run as suspended, which uses up no try */
-    return 0;
-}
-
-/* Turns the disposition into a dead job that never expires, because the job is the only record of
- * the effects that have not been undone. */
-static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
-                         jobq__disposition *disposition)
-{
-    if (disposition->reason == JOBQ__REASON_NONE) {
-        /* The handler has returned normally, but without reaching a step of an earlier run whose
-         * undo is pending. There is no exception, so the job needs an error message. */
-        jobq__undos_explain_return(undos, review->message, sizeof(review->message));
-        disposition->reason = JOBQ__REASON_NOT_RETRYABLE;
-    }
-    if (undos->is_requested)
-        disposition->reason = JOBQ__REASON_UNDO_FAILED;
-    disposition->op = JOBQ_OP_DEAD;
-    disposition->leaves_undos = true;
-    disposition->keep_ms = 0;            /* forever */
-    disposition->keep_tombstone = false; /* keep the whole job, not only its id */
-}
-
-/* Changes the reason to "cancelled" if a cancel request has arrived that the worker has not seen.
- * The store would otherwise end the job as cancelled without its undos having run. */
-static int apply_late_cancellation(jobq__store *store, const jobq__undo_review *review,
-                                   jobq__disposition *disposition)
-{
-    jobq_batch found = {0};
-    const int rc = jobq__store_find(store, review->queue, review->id, &found);
-
-    if (rc == 0 && found.first && found.first->cancel)
-        disposition->reason = JOBQ__REASON_CANCELLED;
-    jobq__batch_free(&found);
-    return rc == JOBQ_ENOTFOUND ? 0 : rc;
-}
-
-/* Changes the disposition of a job that is about to end although it has pending undos. */
-static int undo_or_keep_as_dead(jobq__store *store, jobq_attachments *call,
-                                const jobq__undos *undos, jobq__undo_review *review,
-                                jobq__disposition *disposition)
-{
-    int rc;
-
-    if (must_undo(undos, review->cause, disposition))
-        return continue_with_undos(store, call, review, disposition);
-
-    rc = apply_late_cancellation(store, review, disposition);
-    if (rc != 0)
-        return rc;
-    if (disposition->reason == JOBQ__REASON_CANCELLED)
-        return continue_with_undos(store, call, review, disposition);
-    keep_as_dead(undos, review, disposition);
-    return 0;
-}
-
-/* Reads the job's attachments, and changes the disposition if they include pending undos. */
-int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
-                       jobq__disposition *disposition)
-{
-    jobq_batch batch = {0};
-    jobq_attachments call = {.queue = review->queue,
-                             .id = review->id,
-                             .worker = review->worker,
-                             .token = review->token,
-                             .no_wait = review->no_wait,
-                             .read = true,
-                             .out = &batch};
-    int rc = jobq__store_attachments(store, &call);
-    /* After a lost lease there are no items, and the store will reject the disposition. */
-    const jobq__undos undos = jobq__undos_of(call.items, rc < 0 ? 0 : call.item_count);
-
-    if (undos.pending > 0)
-        rc = undo_or_keep_as_dead(store, &call, &undos, review, disposition);
-    jobq__batch_free(&batch);
-    return rc;
 }

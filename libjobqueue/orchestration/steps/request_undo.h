@@ -1,22 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when a job must be undone instead of simply ending.
+ * Cancels a job whose steps must be compensated first.
  *
- * A handler can be divided into steps, and a step can have an "undo", a function that compensates
- * it, as in a saga. Suppose that a job has run the step "charge", whose undo is a refund. That undo
- * is "pending" until it has succeeded, the job completes, or the handler declares its steps final.
- * If the job is cancelled meanwhile, it must not end before the refund is made.
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
+ * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
+ * succeeded, the job completes, or the handler declares its steps final. If the job is cancelled
+ * meanwhile, it must not end before the refund is made.
  *
- * Only a worker can run undos. These functions therefore store an undo request with the job, and
- * make the job run again. See doc/internals/steps.md.
+ * Only a worker can run undos. jobq__cancel_by_undoing therefore stores an "undo request" among the
+ * job's attachments (key-value pairs that are stored with the job), and makes the job run again.
+ * The job is stopped if it is running, woken if it is delayed, and retried if it is dead.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 #define JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 
-#include "core/job/retry.h"
 #include "driver/driver.h"
-
-/* ---- when a job is cancelled ----------------------------------------------------------------- */
 
 enum {
     JOBQ__UNDO_NOT_NEEDED, /* the job has no pending undos, and was not cancelled */
@@ -38,56 +36,5 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child);
  * job is dead as cancelled and has such undos, this makes a worker run them. Returns 0 or an error
  * code. */
 int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id);
-
-/* ---- when a run ends ------------------------------------------------------------------------- */
-
-/* After a run, the worker decides whether the job is done, dead or retried: its "disposition". That
- * decision is first reviewed, so that no job ends with forgotten undos:
- *
- *     if (jobq__undos_need_review(...))    needs no store call
- *         jobq__undos_review(...);         reads the job's steps, and may change the disposition
- *
- * Then the worker stores the disposition. */
-
-enum { JOBQ__UNDO_MESSAGE_SIZE = 512 };
-
-/* The run to review. */
-typedef struct {
-    jobq_slice queue, id, worker;
-    jobq_lease_token token; /* proves that the worker still holds the job */
-    int64_t fence;          /* a number that increases with each delivery of the job */
-    jobq__cause cause;      /* how the run has ended */
-    jobq_slice error;       /* the run's encoded error; may be empty */
-    bool class_only;        /* store only the class of that error */
-    bool no_wait;           /* fail with JOBQ_EBUSY if the job is locked */
-    /* Output, normally empty. If the handler has returned normally but left an undo pending, the
-     * job fails without an exception, and this is its error message. */
-    char message[JOBQ__UNDO_MESSAGE_SIZE];
-} jobq__undo_review;
-
-/* Whether the job may be ending with pending undos:
- *
- * - If this run has begun a step, only a dead job can. Success makes the steps final.
- * - If it has not, an earlier run may have: that run charged the customer and failed, and this one
- *   returned before reaching "charge". So a done job is reviewed too, provided that it has
- *   attachments, the key-value pairs in which steps are stored.
- *
- * `has_attachments` may date from before the run. */
-static inline bool jobq__undos_need_review(const jobq__disposition *disposition, jobq__cause cause,
-                                           bool has_attachments)
-{
-    if (cause.began_step)
-        return disposition->op == JOBQ_OP_DEAD;
-    return has_attachments && (disposition->op == JOBQ_OP_DEAD || disposition->op == JOBQ_OP_DONE);
-}
-
-/* Changes the disposition of a job with pending undos. The job is retried to run them if it was
- * cancelled, or if its handler called fail() or did not catch a step's failure. Otherwise it is
- * kept as a dead job, for the user to retry or cancel.
- *
- * Returns 0, or a store error, after which the disposition must not be stored. The call can be
- * repeated. */
-int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
-                       jobq__disposition *disposition);
 
 #endif

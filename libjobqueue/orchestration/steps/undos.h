@@ -81,6 +81,8 @@ int jobq__job_is_being_undone(jobq__store *store, const jobq_record *job);
  * or 0 if there was no retry. */
 bool jobq__undo_request_applies(const jobq__undos *undos, int64_t retry_fence);
 
+enum { JOBQ__UNDO_MESSAGE_SIZE = 512 }; /* bytes for an error message about undos */
+
 /* An undo's function is an argument of its step, so it can run only if the handler reaches that
  * step again. This writes the error message for a handler that has returned earlier. */
 void jobq__undos_explain_return(const jobq__undos *undos, char *out, size_t size);

@@ -21,6 +21,7 @@
 #include "core/job/result.h"
 #include "core/job/settlement.h"
 #include "orchestration/steps/request_undo.h"
+#include "orchestration/steps/undo_review.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/failure_hooks.h"
