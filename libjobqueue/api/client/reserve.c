@@ -28,7 +28,7 @@
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/flows/start_check.h"
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/progress.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -18,7 +18,7 @@
 
 #include "core/job/settlement.h"
 #include "orchestration/flows/start_check.h"
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/progress.h"
 #include "util/rng.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides what to do when a handler reaches a step. A step is a named part of a handler, such as
+ * "charge", whose outcome is stored so that a later run of the job replays it. A step without a
+ * stored outcome must run. It may have an "undo", a function that compensates it, such as a refund.
+ *
+ * job->fence is the number of the current run. failures.h explains when a failed step runs again.
+ */
+#include "orchestration/steps/begin.h"
+
+#include <string.h>
+
+#include "orchestration/steps/failures.h"
+#include "orchestration/steps/suspend.h"
+#include "orchestration/steps/write.h"
+#include "util/error.h"
+
+/* Steps are ordered across runs by their position: fence * this + the step's number in its run. */
+enum { POSITIONS_PER_RUN = 1 << 20 };
+
+/* Sets step->record from the cache, or to a new RUNNING record. Returns 0 or an error code. */
+static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
+{
+    const jobq_slice stored = jobq__steps_get(job, step->key);
+
+    step->is_stored = stored.p != NULL;
+    if (!step->is_stored) {
+        step->record =
+            (jobq__step_record){.kind = kind,
+                                .position = job->fence * POSITIONS_PER_RUN + (int64_t)step->handle,
+                                .started_at_ms = jobq__steps_now(job)};
+        if (job->steps->cache.stored_steps < JOBQ__STEPS_MAX)
+            return 0;
+        return jobq__error_set_subject(
+            JOBQ_ELIMIT, step->name, strlen(step->name),
+            "cannot begin step \"%s\": job %s has %d steps, which is the "
+            "limit; use a checkpoint or continue in another job",
+            step->name, job->id, JOBQ__STEPS_MAX);
+    }
+
+    if (!jobq__step_record_decode(stored, &step->record))
+        return jobq__steps_unreadable(job, "step", step->name);
+    if (step->record.kind == kind)
+        return 0;
+    return jobq__error_invalid(step->name,
+                               "step \"%s\" of job %s is stored as a %s, but the handler now uses "
+                               "it as a %s; rename the step, or use `jobqueue retry --fresh`",
+                               step->name, job->id, jobq_step_kind_name(step->record.kind),
+                               jobq_step_kind_name(kind));
+}
+
+/* Notes that the step has an undo, whose record is stored with the step's next write. Returns 0 or
+ * an error code. */
+static int register_undo(jobq_job *job, jobq__begun_step *step)
+{
+    step->has_undo = true;
+    step->must_store_undo = !jobq__steps_get_related(job, JOBQ__KEY_UNDO, step).p;
+    /* A deployment has added the undo to a step that was already stored. That step may never be
+     * written again, so an empty write stores the undo now. */
+    if (step->must_store_undo && step->is_stored)
+        return jobq__steps_write(job, step, &(jobq__step_write){0});
+    return 0;
+}
+
+/* Called when the handler reaches a step. step_out->state tells the caller to run the step
+ * (RUNNING), run its undo (UNDO), end the run (SUSPENDED), or else replay the stored outcome. */
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
+                      jobq__begun_step **begun_out, jobq_step *step_out)
+{
+    jobq__begun_step *step = jobq__steps_add(job, name);
+    int rc, must_undo;
+
+    if (!step)
+        return jobq__error_nomem();
+    rc = load_or_init_record(job, step, kind);
+    if (rc == 0 && !step->is_stored)
+        rc = jobq__steps_finalize_failures(job);
+    if (rc < 0)
+        return rc;
+
+    jobq__steps_reopen_if_retried(job, step);
+    jobq__steps_track_failure(job->steps, step);
+    rc = has_undo ? register_undo(job, step) : 0;
+    if (rc < 0)
+        return rc;
+
+    /* A failed step is undone here only if the handler has caught its failure in an earlier run,
+     * which has set failed_in_fence to 0. */
+    must_undo =
+        has_undo && step->record.failed_in_fence == 0 ? jobq__steps_needs_undo(job, step) : 0;
+    if (must_undo < 0)
+        return must_undo;
+    if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
+        return 0;
+    if (jobq_job_is_lost(job))
+        return jobq__job_lease_lost_error(job);
+
+    *step_out = jobq__step_of_record(&step->record);
+    step_out->handle = step->handle;
+    if (must_undo)
+        step_out->state = JOBQ_STEP_UNDO;
+    *begun_out = step;
+    return 0;
+}
+
+/* Whether an earlier run may have ended inside this step's function. A crash or a "stall" (a run
+ * that was cut short without using a try) shows that a run was interrupted, but not where, because
+ * the start of a step's first try is usually not stored.
+ *
+ * Suppose that a handler has the steps A, B and C, and that only A is stored after a crash. The
+ * crash may have happened in B. It cannot have happened in C, because B would then be stored. So
+ * once this run has ended a step (B), further steps without a record (C) are not suspected. */
+bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step)
+{
+    const jobq_counters *counters = &job->steps->initial_counters;
+    const bool was_cut_short = counters->stalls > 0 || counters->crashes > 0;
+
+    if (step->is_stored)
+        return step->record.is_started && (was_cut_short || counters->failures > 0);
+    return was_cut_short && !job->steps->has_ended_step;
+}
+
+/* The handler passes each undo along with its step. To undo a job, the handler therefore runs
+ * again, without executing any step. Such a run begins its steps with this function, which only
+ * reads their records. */
+int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
+                       jobq__begun_step **begun_out)
+{
+    jobq__begun_step *step = *begun_out = jobq__steps_add(job, name);
+    jobq__step_record earlier;
+    jobq_slice discarded;
+    int rc;
+
+    if (!step)
+        return jobq__error_nomem();
+    rc = load_or_init_record(job, step, kind);
+    if (rc < 0)
+        return rc;
+
+    /* A manual retry may have discarded the step's outcome and kept a copy (discard.c). The handler
+     * needs that outcome to get past this step to the undos of later ones. */
+    discarded = jobq__steps_get_related(job, JOBQ__KEY_DISCARDED, step);
+    if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
+        jobq__step_prefers_copy(&earlier, &step->record)) {
+        step->record = earlier;
+        step->is_stored = true;
+    }
+    return 0;
+}
+
+/* Switches `step` to the key and record of its undo, which then runs and is stored like a step. */
+int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_key key;
+    int rc;
+
+    jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence);
+    step->key = jobq__arena_slice(&job->arena, key.bytes, key.n);
+    if (!step->key.p)
+        return jobq__error_nomem();
+
+    rc = load_or_init_record(job, step, JOBQ_STEP_KIND_UNDO);
+    if (rc < 0)
+        return rc;
+    jobq__steps_reopen_if_retried(job, step);
+    step->record.is_for_caught_failure = !job->undo_run; /* the whole job is not being undone */
+    if (step->record.started_at_ms == 0)
+        step->record.started_at_ms = jobq__steps_now(job);
+    return 0;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides what to do when a handler reaches a step. A step is a named part of a handler, such as
+ * "charge", whose outcome is stored so that a later run of the job replays it. A step without a
+ * stored outcome must run. It may have an "undo", a function that compensates it, such as a refund.
+ *
+ * Functions that return an int return 0 or an error code.
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_BEGIN_H
+#define JOBQ_ORCHESTRATION_STEPS_BEGIN_H
+
+#include "orchestration/steps/run.h"
+
+/* Called when the handler reaches a step. Sets *begun_out, which the other functions take,
+ * and *step_out, the public description of the step. Its state tells the caller what to do:
+ *
+ *     RUNNING    Run the step, which has no outcome yet.
+ *     UNDO       Run the step's undo, because the step failed and the handler caught the failure.
+ *     SUSPENDED  End the run: the job is suspended or cancelled, or its worker is stopping.
+ *                Only in this case is *begun_out left unchanged.
+ *     any other  Replay the stored outcome in *step_out.
+ *
+ * Suppose that "charge" fails, and the handler catches the exception and begins the new step "send
+ * invoice". A retry of the job must not charge the customer as well. Beginning a new step therefore
+ * makes the earlier failure final: every later run replays it, and so takes the same path. */
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
+                      jobq__begun_step **begun_out, jobq_step *step_out);
+/* Whether an earlier run may have crashed or been killed inside this RUNNING step's function. */
+bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step);
+
+/* Undos are functions that the handler passes along with its steps. To undo a job, the handler must
+ * therefore run again, but without executing any step. Such a run calls this instead of
+ * jobq__steps_begin, to only read the step's record. */
+int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
+                       jobq__begun_step **begun_out);
+/* Replaces step->key and step->record by those of the undo, which then runs like a step. */
+int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
+
+#endif

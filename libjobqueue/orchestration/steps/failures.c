@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides whether a failed step runs again. A step is a named part of a handler, such as "charge",
+ * whose outcome is stored so that a later run of the job replays it.
+ *
+ * Suppose that "charge" fails in run 3. Its record gets failed_in_fence = 3 (a fence is the number
+ * of a run). The failure is "provisional": if the job dies and an operator retries it, "charge"
+ * runs again.
+ *
+ * If the handler instead catches the failure and goes on to the step "send invoice", the field is
+ * set to 0. The failure is then "final": every later run replays it, and so takes the same path. If
+ * "charge" has an "undo" (compensation), such as a refund, that runs before "send invoice".
+ */
+#include "orchestration/steps/failures.h"
+
+#include "orchestration/steps/write.h"
+
+/* Returns 1 if the step's function has failed and its undo is pending, 0 if not, or an error
+ * code. */
+int jobq__steps_needs_undo(jobq_job *job, const jobq__begun_step *step)
+{
+    const bool is_failed_function =
+        step->record.kind == JOBQ_STEP_KIND_FUNCTION && step->record.state == JOBQ_STEP_FAILED;
+    jobq__step_record undo;
+    jobq__undos undos;
+    int rc;
+
+    if (!step->has_undo || !is_failed_function)
+        return 0;
+    if (!jobq__step_record_decode(jobq__steps_get_related(job, JOBQ__KEY_UNDO, step), &undo))
+        return 0;
+    if (undo.state == JOBQ_STEP_DONE)
+        return 0;
+    rc = jobq__steps_undos(job, &undos);
+    return rc < 0 ? rc : jobq__undo_is_pending(&undos, &undo);
+}
+
+/* Stores the failure as final. If the step must be undone, this run ends (the job is suspended),
+ * and the next one runs the undo when the handler reaches the step. */
+static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_write write = {.record = &step->record, .makes_no_progress = true};
+    int rc, must_undo;
+
+    step->record.failed_in_fence = 0;
+    rc = jobq__steps_write(job, step, &write);
+    if (rc < 0)
+        return rc;
+
+    must_undo = jobq__steps_needs_undo(job, step);
+    if (must_undo < 0)
+        return must_undo;
+    if (must_undo)
+        jobq__job_suspend(job, /* delay_ms */ 0);
+    return 0;
+}
+
+/* Makes the run's failures final, because the handler has gone on to a new step. With concurrent
+ * steps, the new one may be in another branch, so only failures known to be caught are affected. */
+int jobq__steps_finalize_failures(jobq_job *job)
+{
+    jobq__begun_step **link = &job->steps->failed;
+    int rc = 0;
+
+    while (rc == 0 && *link) {
+        if (job->has_concurrent_steps && !(*link)->is_caught) {
+            link = &(*link)->next_failed;
+            continue;
+        }
+        rc = finalize_caught_failure(job, *link);
+        if (rc == 0)
+            *link = (*link)->next_failed;
+    }
+    return rc;
+}
+
+/* For a handler that has returned, and so has caught all failures: suspends the job if a failed
+ * step still has to be undone. */
+int jobq__steps_undo_caught_failures(jobq_job *job)
+{
+    int rc = 0;
+
+    for (jobq__begun_step *step = job->steps->failed; rc == 0 && step; step = step->next_failed) {
+        const int must_undo = jobq__steps_needs_undo(job, step);
+
+        if (must_undo < 0)
+            return must_undo;
+        if (must_undo)
+            rc = finalize_caught_failure(job, step);
+    }
+    return rc;
+}
+
+/* Makes a failed step run again if the dead job was retried after that failure. */
+void jobq__steps_reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_record *record = &step->record;
+    const bool is_provisional = record->failed_in_fence != 0;
+    const int64_t last_fence_before_retry = jobq__job_retry_fence(job); /* 0 if never retried */
+
+    if (!is_provisional || record->failed_in_fence > last_fence_before_retry)
+        return;
+    /* A wait that has timed out starts afresh, like a new step. */
+    step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
+    record->state = JOBQ_STEP_RUNNING;
+    record->started_at_ms = jobq__steps_now(job);
+    record->ended_at_ms = record->due_at_ms = record->failures = record->failed_in_fence = 0;
+    record->crashes = 0;
+    record->error_class = record->error_message = NULL;
+}

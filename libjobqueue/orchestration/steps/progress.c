@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Corrects a job's counts of failures and crashes after its worker has died.
+ *
+ * A job that makes progress, by storing the outcome of a step (a named part of its handler), gets
+ * all of its tries again. The stored counts change only when the run ends, so a crash loses that
+ * reset. A "progress marker" with the number of the run is therefore stored along with the step.
+ *
+ * For example, runs 1 and 2 fail, and run 3 completes a step and then crashes. The store has two
+ * failures and a crash. Run 4 finds the marker 3. Only one run has ended since the progress, so
+ * only the crash is kept.
+ *
+ * job->fence is the number of the current run. The marker and the steps are "attachments",
+ * key-value pairs that are stored with the job.
+ */
+#include "orchestration/steps/progress.h"
+
+#include <jobqueue/sys/array.h>
+
+#include "orchestration/steps/record.h"
+#include "util/error.h"
+
+/* Returns how many runs count towards the job's limits on tries, crashes and releases. */
+static int64_t counted_runs(const jobq_counters *counters)
+{
+    return counters->failures + counters->crashes + counters->releases;
+}
+
+jobq_kv jobq__steps_progress_marker(const jobq_job *job,
+                                    unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE])
+{
+    if (counted_runs(&job->counters) <= 0)
+        return (jobq_kv){0};
+    for (int i = 0; i < JOBQ__PROGRESS_MARKER_SIZE; i++) /* big-endian */
+        buffer[i] = (unsigned char)((uint64_t)job->fence >> (56 - 8 * i));
+    return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY),
+                     jobq__slice(buffer, JOBQ__PROGRESS_MARKER_SIZE)};
+}
+
+/* Whether the attachment is the record of a step, or of its undo (compensation), whose code has
+ * started but not ended. */
+static bool is_started_function(jobq_kv item)
+{
+    const char key_type = *(const char *)item.key.p;
+    jobq__step_record record;
+
+    return (key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
+           jobq__step_record_decode(item.value, &record) && record.is_started;
+}
+
+/* What a job's attachments show about its earlier runs. */
+typedef struct {
+    int64_t runs_since_progress; /* INT64_MAX if no progress is recorded */
+    bool ended_in_function;      /* the function of a step or undo has started, but not ended */
+} earlier_runs;
+
+/* Treats a store error like a job without attachments. */
+static earlier_runs read_earlier_runs(jobq__store *store, const jobq_record *job)
+{
+    earlier_runs earlier = {.runs_since_progress = INT64_MAX};
+    jobq_batch batch = {0};
+    jobq_attachments call = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+
+    if (jobq__store_attachments(store, &call) < 0) {
+        call.item_count = 0;
+        jobq__error_clear();
+    }
+    for (size_t i = 0; i < call.item_count; i++) {
+        jobq__decoder in = jobq__decoder_of(call.items[i].value);
+
+        if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
+            earlier.runs_since_progress = job->fence - jobq__decode_int_in(&in, 0, job->fence);
+        else
+            earlier.ended_in_function |= is_started_function(call.items[i]);
+    }
+    jobq__batch_free(&batch);
+    return earlier;
+}
+
+/* Lowers the counters so that counted_runs() is at most `max_runs`. Crashes are lowered last. */
+static void cap_counted_runs(jobq_counters *counters, int64_t max_runs)
+{
+    int64_t *const counts[] = {&counters->crashes, &counters->failures, &counters->releases};
+    int64_t remaining = max_runs;
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
+        *counts[i] = jobq__min(*counts[i], remaining);
+        remaining -= *counts[i];
+    }
+}
+
+void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
+                                  jobq_counters *counters)
+{
+    const bool worker_died = job->was_rescued;
+    earlier_runs earlier;
+
+    if (counters->crashes == 0)
+        return;
+    if (counted_runs(counters) == 1 && !worker_died)
+        return; /* a single crash, with no earlier counts to reset */
+
+    earlier = read_earlier_runs(store, job);
+    cap_counted_runs(counters, earlier.runs_since_progress);
+    /* A crash inside a step's function uses a try of that step instead of one of the job. */
+    if (earlier.ended_in_function && worker_died && counters->crashes > 0) {
+        counters->crashes--;
+        jobq__retry_count_interrupted_step(counters);
+    }
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Corrects a job's counts of failures and crashes after its worker has died.
+ *
+ * A job that makes progress, by storing the outcome of a step (a named part of its handler), gets
+ * all of its tries again. The stored counts change only when the run ends, so a crash loses that
+ * reset. A "progress marker" with the number of the run is therefore stored along with the step.
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_PROGRESS_H
+#define JOBQ_ORCHESTRATION_STEPS_PROGRESS_H
+
+#include "core/job/job.h"
+
+enum { JOBQ__PROGRESS_MARKER_SIZE = 8 };
+
+/* Returns the marker to store, whose value is in `buffer`. Its key is NULL if the job has no counts
+ * to reset. */
+jobq_kv jobq__steps_progress_marker(const jobq_job *job,
+                                    unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE]);
+
+/* Applies a lost reset to the counters of a job that has just been fetched. If the worker died
+ * inside a step's function, it also removes that crash, which uses a try of the step instead.
+ *
+ * Ignores store errors, and reads nothing for a job without crashes. */
+void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
+                                  jobq_counters *counters);
+
+#endif

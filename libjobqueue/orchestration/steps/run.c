@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What one run of a job knows about its steps. A step is a named part of a handler, such as
+ * "charge", whose outcome is stored so that a later run of the job replays it. It may have an
+ * "undo", a function that compensates it, such as a refund.
+ *
+ * The records of steps and undos are "attachments", key-value pairs that are stored with the job.
+ * So are signals, the values that an application sends to the job. A run reads all attachments at
+ * its first step, and keeps a list of the steps that it has begun.
+ */
+#include "orchestration/steps/run.h"
+
+#include <string.h>
+
+#include "util/clock.h"
+#include "util/error.h"
+
+enum { FIRST_CAPACITY = 16 };
+
+/* Caches the attachments that this run has not seen yet. Sets job->steps if it succeeds. */
+static int read_attachments(jobq_job *job, struct jobq__steps *steps)
+{
+    jobq_attachments call = {.read = true};
+    const int rc = jobq__steps_call_store(job, &steps->clock, &call);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < call.item_count; i++)
+        if (!jobq__step_cache_has(&steps->cache, call.items[i].key) &&
+            !jobq__step_cache_put(&steps->cache, call.items[i]))
+            return jobq__error_nomem();
+    for (size_t i = 0; i < call.item_count && !steps->may_have_unreached_undo; i++)
+        steps->may_have_unreached_undo = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
+    steps->signal_count = jobq__signal_count(call.items, call.item_count);
+    job->steps = steps;
+    return 0;
+}
+
+int jobq__steps_load(jobq_job *job)
+{
+    struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
+
+    if (!steps)
+        return jobq__error_nomem();
+    steps->cache.arena = &job->arena;
+    steps->initial_counters = job->counters;
+    steps->job_timeout_ms = job->policy.timeout_ms;
+    return read_attachments(job, steps);
+}
+
+int jobq__steps_read_signals(jobq_job *job)
+{
+    return read_attachments(job, job->steps);
+}
+
+jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
+{
+    return jobq__step_cache_get(&job->steps->cache, key);
+}
+
+/* Returns another attachment that belongs to the step, such as its undo, or a NULL slice. */
+jobq_slice jobq__steps_get_related(const jobq_job *job, char key_type, const jobq__begun_step *step)
+{
+    jobq__step_key key;
+
+    return jobq__steps_get(job, jobq__step_key_make(&key, key_type, step->name, step->occurrence));
+}
+
+int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name)
+{
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, name, strlen(name),
+                                   "the record of %s \"%s\" of job %s " JOBQ__IS_UNREADABLE
+                                   "; `jobqueue retry --fresh` runs the job from the beginning",
+                                   what, name, job->id);
+}
+
+/* Estimates the store's clock. Rounds down, so that the estimate is never ahead of it. */
+int64_t jobq__steps_now(const jobq_job *job)
+{
+    return job->steps->clock.now_ms +
+           (jobq__clock_mono_us() - job->steps->clock.now_mono_us) / 1000;
+}
+
+int64_t jobq__steps_clock_lag(const jobq_job *job)
+{
+    return job->steps->clock.last_call_ms;
+}
+
+/* A name can repeat: a loop that runs "send" three times adds its occurrences 0, 1 and 2. */
+jobq__begun_step *jobq__steps_add(jobq_job *job, const char *name)
+{
+    struct jobq__steps *steps = job->steps;
+    jobq__name_counters *counters = jobq__step_cache_counters(&steps->cache, name);
+    jobq__begun_step *step = jobq__arena_alloc(&job->arena, sizeof(*step));
+    jobq__step_key key;
+
+    if (!counters || !step)
+        return NULL;
+    if (steps->begun_count == steps->begun_capacity) {
+        const size_t capacity = steps->begun_capacity * 2 + FIRST_CAPACITY;
+        jobq__begun_step **begun =
+            jobq__arena_alloc(&job->arena, capacity * sizeof(jobq__begun_step *));
+
+        if (!begun)
+            return NULL;
+        for (size_t i = 0; i < steps->begun_count; i++)
+            begun[i] = steps->begun[i];
+        steps->begun = begun;
+        steps->begun_capacity = capacity;
+    }
+
+    jobq__step_key_make(&key, JOBQ__KEY_STEP, name, counters->occurrences);
+    step->key = jobq__arena_slice(&job->arena, key.bytes, key.n);
+    if (!step->key.p)
+        return NULL;
+    step->name = counters->name;
+    step->occurrence = counters->occurrences++;
+    step->handle = steps->begun_count++;
+    steps->begun[step->handle] = step;
+    return step;
+}
+
+jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
+{
+    return job && job->steps && handle < job->steps->begun_count ? job->steps->begun[handle] : NULL;
+}
+
+/* Remembers a failed step, in case the handler catches the failure (failures.h). failed_in_fence is
+ * 0 if it has already done so. */
+void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step)
+{
+    if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
+        step->next_failed = steps->failed;
+        steps->failed = step;
+    }
+}
+
+int jobq__steps_undos(jobq_job *job, jobq__undos *out)
+{
+    size_t count;
+    const jobq_kv *items = jobq__step_cache_list(&job->steps->cache, &count);
+
+    *out = jobq__undos_of(items, count);
+    return items ? 0 : jobq__error_nomem();
+}
+
+/* Finds a step of an earlier run that has a pending undo and that this run has not begun, for
+ * example because the handler took another branch. Sets *name_out to its name, or to NULL. */
+int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
+{
+    jobq__undos undos = {0};
+    jobq__stored_step undo;
+    const int rc = job->steps->may_have_unreached_undo ? jobq__steps_undos(job, &undos) : 0;
+
+    *name_out = NULL;
+    for (size_t i = 0; i < undos.item_count && !*name_out; i++) {
+        if (!jobq__stored_step_read(undos.items[i], JOBQ__KEY_UNDO, &undo) ||
+            !jobq__undo_is_pending(&undos, &undo.record))
+            continue;
+        if (jobq__step_cache_occurrences(&job->steps->cache, undo.name) <= undo.occurrence)
+            *name_out = undo.name;
+    }
+    job->steps->may_have_unreached_undo = rc < 0 || *name_out;
+    return rc;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lets a job wait without occupying a worker. A "suspended" job ends its run and returns to the
+ * queue. It names one key of its attachments (key-value pairs that are stored with it), and the
+ * store wakes it when that key is written. Often that is the key of a signal, a named value such as
+ * "approved" that the application sends to the job.
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_SUSPEND_H
+#define JOBQ_ORCHESTRATION_STEPS_SUSPEND_H
+
+#include "orchestration/steps/run.h"
+
+/* Sets *out to the key of the oldest unconsumed signal of this name. If there is no such signal, it
+ * is the key that the next one will get. */
+int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out);
+/* Sets *out to a key that the next signal of any name will write, besides its own. A job can await
+ * only one key, so it awaits this one to wait for either "approved" or "rejected". */
+void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
+/* Suspends the job, and sets step_out->state to SUSPENDED. To make the job wait, first call
+ * jobq__steps_write with `awaited`. The job then runs again when that key is written, or at
+ * `due_at_ms` at the latest (0 = no limit). Without an awaited key, it can run again at once. */
+void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);
+/* Suspends the job and returns true if its worker is stopping or it is cancelled. */
+bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
+
+#endif
