@@ -41,7 +41,7 @@ typedef struct {
         bool rescue_delays_exit; /* stay to requeue a dead worker's jobs (core/rescue.h) */
     } limits;
 
-    /* This worker's jobs, counted by scheduler.c before each decision. */
+    /* This worker's jobs, counted by policy_input.c before each decision. */
     struct {
         int64_t prefetched;      /* reserved, but not sent to a child */
         int64_t pending_starts;  /* may not run until their start is stored (write_ahead.h) */

@@ -6,11 +6,11 @@
  * In a worker with child processes, it runs in the "dispatcher", the process that hands jobs to the
  * children. A worker without children runs it itself. Both use this loop:
  *
- * 1. jobq__scheduler_update_input describes the current state in scheduler->input.
+ * 1. jobq__scheduler_update_input describes the current state in scheduler->input (policy_input.c).
  * 2. jobq__policy_decide_actions (policy.h) turns that into actions, such as "send a heartbeat" or
  *    "fetch 5 jobs".
- * 3. jobq__scheduler_execute performs the actions.
- * 4. jobq__scheduler_wait_store sleeps if there is nothing to do.
+ * 3. jobq__scheduler_execute performs the actions (scheduler.c).
+ * 4. jobq__scheduler_wait_store sleeps if there is nothing to do (idle_wait.c).
  *
  * To follow a job through this directory, read exchange.h (it is fetched), accept.h (checked),
  * assign.h (given to a child) and settlement.h (acknowledged). All modules share state.h, and have
