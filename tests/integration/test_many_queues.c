@@ -20,6 +20,7 @@
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/long_wait.h"
+#include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/worker.h"
 
@@ -230,10 +231,10 @@ static void test_paused_queues_get_few_rounds_at_a_time(void **state)
     (void)state;
     memset(scheduler->control->paused, true, 100);
     jobq__active_set_pauses(scheduler, scheduler->control->paused);
-    jobq__coordination_run(scheduler);
+    jobq__rounds_run_due(scheduler);
     assert_int_not_equal(scheduler->coordination->queues[7].round_ended_mono_ms, 0);
     assert_int_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
-    jobq__coordination_run(scheduler);
+    jobq__rounds_run_due(scheduler);
     assert_int_not_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
 }
 

@@ -228,7 +228,7 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 /* Selects one more queue for each second that has passed, whether or not it has work.
  *
  * Suppose that the store's clock was a day ahead when a schedule's timer was set. After the clock
- * is corrected, the store reports no work in that queue for a day. coordination.c repairs such a
+ * is corrected, the store reports no work in that queue for a day. rounds.c repairs such a
  * timer, but only in an active queue, so every queue must be active now and then. */
 static void select_round_robin(jobq__scheduler *scheduler)
 {

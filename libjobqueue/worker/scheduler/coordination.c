@@ -1,50 +1,32 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this worker runs the coordinator, the code that applies limits, fires schedules and
- * advances chains and batches (doc/internals/coordination.md). One run for one queue is a round. A
- * job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
- * makes it ready.
+ * Keeps track of which of the worker's queues need a round. A round is one run of the coordinator,
+ * the code that applies limits, fires schedules and advances chains and batches. rounds.c runs
+ * them.
  *
- * 1. Each exchange (the store call that acknowledges and fetches jobs) reports a status per queue:
- *    when its next timer is due, and whether it has runnable jobs, meaning blocked jobs that their
- *    limits now allow. The fetch also shows the demand: how many such jobs this worker could use.
- * 2. next_round_at computes the time of each queue's next round from that.
- * 3. jobq__coordination_run runs the rounds that are due. A round needs the queue's claim, a lock
- *    that expires. If another process has it, this worker tries again later.
+ * A job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
+ * makes it ready. For example:
  *
- * Two clocks are in use. Timers and claims (queue->status) are on the store's clock. The worker's
- * own deadlines and scheduler->now_ms are on the monotonic clock.
+ * 1. An exchange (the store call that acknowledges and fetches jobs) asks for 4 jobs and gets none.
+ * 2. Its reply has a status for each queue. This one has "runnable" jobs: blocked ones that their
+ *    limits now allow.
+ * 3. This module saves that status, and the worker's demand for jobs.
+ * 4. A round admits some jobs, and the next exchange fetches them.
  *
- * Throughout the file, `i` is an index into scheduler->queues.
+ * The status also shows whether a process has the queue's claim, the lock that a round takes.
  */
 #include "worker/scheduler/coordination.h"
 
 #include "driver/common.h"
 #include "orchestration/coordinator/round.h"
 #include "util/alloc.h"
-#include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/active.h"
-#include "worker/scheduler/control.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/outage.h"
 #include "worker/scheduler/reconcile.h"
 
 enum {
-    STATUS_POLL_MS = 1000, /* the maximum age of a queue's status in a busy worker */
-    /* When to try again if another process has the claim. Usually its commit wakes this worker, or
-     * the next exchange reports the release, long before that. */
-    CLAIM_RETRY_MS = 50,
     /* The longest claim for which later queues wait (holds_up_later_queues). */
-    MAX_CLAIM_WAIT_MS = 1000,
-    /* A worker with stop_when_empty waits for a pending round, unless more than this many have
-     * failed in a row. */
-    MAX_AWAITED_FAILURES = 3,
-    /* The longest time between rounds of a queue with a timer, and of a paused queue. */
-    MAX_TIMER_WAIT_MS = 60000,
-    MAX_PAUSED_WAIT_MS = 5000,
-    /* The most rounds in a row for queues without known work, so that jobs start in between. */
-    MAX_PERIODIC_ROUNDS = 8
+    MAX_CLAIM_WAIT_MS = 1000
 };
 
 /* ---- the state of each queue ----------------------------------------------------------------- */
@@ -94,139 +76,13 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
     return NULL;
 }
 
-/* ---- when the next round is due -------------------------------------------------------------- */
-
 /* Makes a round due now, as if one of the queue's timers had fired. */
 static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue)
 {
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
 }
 
-/* Returns how many blocked jobs a round should admit, which is none if this worker will not fetch
- * from the queue. */
-static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
-{
-    const bool fetches = scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
-                         !scheduler->input.control.paused && !scheduler->control->paused[i];
-
-    return fetches ? scheduler->coordination->queues[i].demand : 0;
-}
-
-/* Whether a round is due, or could admit jobs that this worker wants. */
-static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
-{
-    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-
-    return jobq__round_has_work(&queue->status, current_demand(scheduler, i), queue->min_priority,
-                                store_now_ms);
-}
-
-/* Whether the queue's next timer is further away than it was at the last round. */
-static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t store_now_ms)
-{
-    return queue->status.due_at_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS;
-}
-
-/* Returns the store time of the next round for a queue that has no work now, or 0 for never.
- * Normally that is when its next timer is due. "Periodic" rounds run earlier in two cases:
- * - If the store's clock is set back by an hour, a timer would fire an hour late, and only a round
- *   corrects it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once
- *   if the worker notices the change.
- * - No exchange reports the status of a paused queue. It gets a round every MAX_PAUSED_WAIT_MS, to
- *   find work such as a cancelled batch. */
-static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
-                              int64_t store_now_ms)
-{
-    const int64_t due_ms = queue->status.due_at_ms;
-    const int64_t periodic_ms =
-        queue->last_round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
-
-    if (due_ms == 0 && !is_paused)
-        return 0;
-    if (periodic_ms <= store_now_ms || clock_was_set_back(queue, store_now_ms))
-        return store_now_ms;
-    return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
-}
-
-/* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or 0
- * for never. A round waits for the end of this worker's backoff and of another process's claim. */
-static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
-{
-    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-    const jobq_queue_status *status = &queue->status;
-    const int64_t at_ms = has_work(scheduler, i, store_now_ms)
-                              ? store_now_ms
-                              : timer_round_at(queue, scheduler->control->paused[i], store_now_ms);
-    const int64_t retry_ms = store_now_ms + (queue->retry_at_ms - scheduler->now_ms);
-    const int64_t earliest_ms = jobq__max(retry_ms, status->claimed_until_ms);
-
-    return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
-}
-
-/* Whether passing the fetched jobs to child processes is more urgent than running a round. */
-bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
-{
-    return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
-           scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
-}
-
-/* Returns the monotonic time at which the queue's status must be read again.
- *
- * A worker with very many queues ignores those that it knows to be idle, and the others are
- * "active" (active.h). The status therefore counts as fresh when a queue becomes active. */
-static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
-{
-    const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
-    const int64_t active_ms = scheduler->active->since_ms[i];
-
-    return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
-}
-
-/* Fills the input from which policy.c chooses the worker's next action: when the next round and the
- * next status poll are due (0 = never), and whether a worker that stops on empty queues must first
- * wait for a round. */
-void jobq__coordination_update_input(jobq__scheduler *scheduler)
-{
-    jobq__policy_input *input = &scheduler->input;
-    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
-
-    input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
-    input->fetch.round_pending = false;
-    for (size_t k = 0; k < scheduler->active->count; k++) {
-        const size_t i = scheduler->active->indexes[k];
-        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-        const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
-        /* While fetched jobs wait to be dispatched, rounds get at most a third of the time. */
-        const int64_t earliest_ms = queue->round_ended_mono_ms + 2 * queue->round_duration_ms;
-        int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
-
-        if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
-            at_mono_ms = earliest_ms;
-        if (at_ms > 0)
-            jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
-        if (!scheduler->control->paused[i])
-            jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
-        input->fetch.round_pending |=
-            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, store_now_ms);
-    }
-}
-
 /* ---- before an exchange ---------------------------------------------------------------------- */
-
-/* Keeps the queues that need a round from being ignored as idle. */
-void jobq__coordination_keep_active(jobq__scheduler *scheduler)
-{
-    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
-
-    for (size_t k = 0; k < scheduler->active->count; k++) {
-        const size_t i = scheduler->active->indexes[k];
-        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-
-        scheduler->active->selected[i] |= queue->must_block_ready_jobs ||
-                                          queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-                                          next_round_at(scheduler, i, store_now_ms) == store_now_ms;
-    }
-}
 
 /* Whether the queue has jobs that only await a round, and its rounds are not failing. */
 bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name)
@@ -375,7 +231,7 @@ bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record
     return queue && jobq__job_must_block(record, queue->status.flags);
 }
 
-/* Makes the next jobq__coordination_run call block_ready_jobs for the queue. */
+/* Has the queue's unadmitted ready jobs blocked before its next round. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -387,7 +243,7 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
 /* Blocks one batch of ready jobs that are subject to a limit but were never admitted. Returns 0 or
  * an error code. The jobs are reserved and then returned, so after an error the worker must check
  * which jobs it still has (reconcile.h). */
-static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
+int jobq__coordination_block_ready_jobs(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     int rc;
@@ -401,158 +257,4 @@ static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
     /* A positive result means that another batch should follow. */
     queue->must_block_ready_jobs = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
     return rc < 0 ? rc : 0;
-}
-
-/* ---- running rounds -------------------------------------------------------------------------- */
-
-/* Logs that a round has skipped runs of the schedule `name`. */
-static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
-{
-    jobq__scheduler *scheduler = user_data;
-
-    if (jobq__scheduler_should_log(scheduler, "skip", name))
-        jobq__logger_info(scheduler->logger, "%s", text);
-}
-
-/* Runs no round of the queue for `ms`.
- *
- * An idle worker normally waits on the store, which wakes it when a round is due. Unless the delay
- * is recorded there too (`is_stored`), each wait would end at once, so the worker polls
- * meanwhile. */
-static void delay_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
-                         bool is_stored)
-{
-    queue->retry_at_ms = scheduler->now_ms + ms;
-    if (!is_stored && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
-        scheduler->coordination->poll_until_ms = queue->retry_at_ms;
-}
-
-/* Delays the queue's next round after a failed one. This is not recorded as an outage, which would
- * stop all queues. If the store is really down, the next exchange finds that out. */
-static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
-                     const jobq__round_params *round)
-{
-    scheduler->now_ms = jobq__clock_mono_ms();
-    queue->failures = round->failures;
-    delay_rounds(scheduler, queue, round->backoff_ms, round->is_backoff_shared);
-    jobq__scheduler_request_fetch(scheduler); /* fetches may have omitted the later queues */
-    jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
-    jobq__error_clear();
-}
-
-/* A round has admitted a job with this priority. Prefetched jobs with a lower one are returned to
- * the store, so that it runs first. A job under a rate limit stays, because its start may already
- * have been counted. */
-static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queue, uint8_t priority)
-{
-    jobq__inflight *next;
-
-    for (jobq__inflight *job = scheduler->jobs->prefetched.first; job && priority > 0; job = next) {
-        const jobq__delivery *delivery = job->delivery;
-
-        next = job->next;
-        if (delivery->priority < priority && !(delivery->admission & JOBQ_ADMISSION_RATE_LIMITED) &&
-            jobq__slice_equal(jobq__slice(delivery->queue, delivery->queue_n), queue))
-            jobq__jobs_end(scheduler, job, JOBQ_OUTCOME_UNSTARTED);
-    }
-}
-
-/* Prepares the worker to fetch the jobs that a committed round has made ready. queue->status must
- * still be the status from before the round. */
-static void prepare_next_fetch(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
-                               const jobq__round_params *round)
-{
-    const bool made_jobs_ready = round->added > 0;
-    const bool had_runnable = queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
-    const bool has_runnable = round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
-
-    /* Jobs that are still runnable are admitted only after a fetch has shown a demand for them. A
-     * queue that had runnable jobs has held up the later queues, which may have jobs waiting. */
-    if (made_jobs_ready || has_runnable || had_runnable)
-        jobq__scheduler_request_fetch(scheduler);
-    if (made_jobs_ready || has_runnable || round->min_priority > 0)
-        queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
-    if (made_jobs_ready)
-        scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
-    requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
-}
-
-/* Saves the queue's status after a committed round. */
-static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
-                         const jobq__round_params *round)
-{
-    queue->status = round->status;
-    if (queue->must_block_ready_jobs)
-        queue->status.due_at_ms = round->now_ms; /* come back at once for the next batch */
-    queue->last_round_store_ms = round->now_ms;
-    queue->timer_distance_ms =
-        round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
-    queue->reported_ms = scheduler->now_ms;
-    queue->failures = 0;
-}
-
-/* Runs one round for the queue. Returns false after an error. Finding that another process has the
- * claim is not an error. */
-static bool run_round(jobq__scheduler *scheduler, size_t i)
-{
-    jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-    /* A store outage has its own log messages and backoff. */
-    const bool is_outage = scheduler->input.outage.failures > 0;
-    jobq__round_params round = {.queue = scheduler->queues[i],
-                                .demand = current_demand(scheduler, i),
-                                .min_priority = queue->min_priority,
-                                .duration_ms = queue->round_duration_ms,
-                                .failures = is_outage ? 0 : queue->failures,
-                                .on_skip = log_skipped_runs,
-                                .user_data = scheduler};
-    int rc;
-
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = jobq__coordinator_meet_demand(scheduler->store, &round);
-    queue->round_duration_ms = round.duration_ms;
-    if (round.warning[0] && (rc == 0 || !is_outage) &&
-        jobq__scheduler_should_log(scheduler, "round", round.queue))
-        jobq__logger_error(scheduler->logger, "%s", round.warning);
-    if (rc < 0) {
-        back_off(scheduler, queue, &round);
-        return false;
-    }
-
-    jobq__scheduler_set_clock(scheduler, round.now_ms);
-    queue->round_ended_mono_ms = scheduler->now_ms;
-    if (round.found_locked_job) /* another transaction has locked a job that the round needs */
-        delay_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_stored */ false);
-    if (!round.committed) { /* another process has the claim */
-        queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
-        return true;
-    }
-    prepare_next_fetch(scheduler, queue, &round);
-    record_round(scheduler, queue, &round);
-    return true;
-}
-
-/* Runs one round for each active queue whose round is due. */
-void jobq__coordination_run(jobq__scheduler *scheduler)
-{
-    int rc = 0, periodic_rounds = 0;
-
-    scheduler->coordination->expects_urgent_job = false;
-    for (size_t k = 0; k < scheduler->active->count && rc == 0; k++) {
-        const size_t i = scheduler->active->indexes[k];
-        const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
-
-        if (scheduler->coordination->queues[i].must_block_ready_jobs)
-            rc = block_ready_jobs(scheduler, i);
-        if (rc < 0 || next_round_at(scheduler, i, store_now_ms) != store_now_ms)
-            continue;
-        if (!has_work(scheduler, i, store_now_ms)) {
-            periodic_rounds++;
-            if (periodic_rounds > MAX_PERIODIC_ROUNDS)
-                continue;
-        }
-        if (!run_round(scheduler, i))
-            return; /* in an outage, each further round could wait for a timeout */
-    }
-    if (rc < 0)
-        jobq__outage_record_failure(scheduler, rc);
 }

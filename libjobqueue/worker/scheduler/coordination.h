@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this worker runs the coordinator, the code that applies limits, fires schedules and
- * advances chains and batches (doc/internals/coordination.md). One run for one queue is a round. A
- * job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
- * makes it ready.
+ * Keeps track of which of the worker's queues need a round. A round is one run of the coordinator,
+ * the code that applies limits, fires schedules and advances chains and batches. rounds.c runs
+ * them.
  *
- * Each exchange (the store call that acknowledges and fetches jobs) reports the status of its
- * queues, which says whether a round is needed. A queue that uses none of these features never
- * needs one.
+ * A job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
+ * makes it ready. For example:
  *
- * For example, a worker asks for 4 jobs and gets none, but the status says that the queue has
- * "runnable" jobs: blocked ones that their limits now allow. The worker runs a round, which admits
- * some, and its next exchange fetches them.
+ * 1. An exchange (the store call that acknowledges and fetches jobs) asks for 4 jobs and gets none.
+ * 2. Its reply has a status for each queue. This one has "runnable" jobs: blocked ones that their
+ *    limits now allow.
+ * 3. This module saves that status, and the worker's demand for jobs.
+ * 4. A round admits some jobs, and the next exchange fetches them.
  *
  * Times are on the monotonic clock, except for those in `status` and last_round_store_ms, which are
  * on the store's clock.
@@ -74,9 +74,6 @@ void jobq__coordination_free(jobq__scheduler *scheduler);
 
 /* ---- before an exchange ---------------------------------------------------------------------- */
 
-/* A worker with very many queues ignores the idle ones (active.h). This keeps it from ignoring
- * those that need a round. */
-void jobq__coordination_keep_active(jobq__scheduler *scheduler);
 /* Whether the named queue has runnable jobs, and its rounds are not failing. */
 bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name);
 /* Makes the exchange report the status of its queues. If the worker serves "high" before "low", and
@@ -100,18 +97,9 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
 /* Whether a fetched job must be moved to the state "blocked" instead of starting. A job can be
  * ready without having been admitted, for example if its limit was set after it was pushed. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record);
-/* Makes jobq__coordination_run block such jobs of the named queue in bulk. */
+/* Makes jobq__rounds_run_due block such jobs of the named queue in bulk. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name);
-
-/* ---- running rounds -------------------------------------------------------------------------- */
-
-/* Tells the worker's main loop, through scheduler->input, when the next round is due and when the
- * statuses must be read again. */
-void jobq__coordination_update_input(jobq__scheduler *scheduler);
-/* Whether passing the fetched jobs to child processes is more urgent than running a round. A
- * queue's rounds then get at most a third of this process's time. */
-bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler);
-/* Runs one round for each queue that needs it. If it fails, only that queue's rounds back off. */
-void jobq__coordination_run(jobq__scheduler *scheduler);
+/* Blocks some such jobs of scheduler->queues[i]. Returns 0 or an error code. */
+int jobq__coordination_block_ready_jobs(jobq__scheduler *scheduler, size_t i);
 
 #endif

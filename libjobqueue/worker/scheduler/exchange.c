@@ -37,6 +37,7 @@
 #include "worker/scheduler/peers.h"
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
+#include "worker/scheduler/rounds.h"
 #include "worker/scheduler/settlement.h"
 #include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
@@ -165,7 +166,7 @@ static int select_queues(jobq__scheduler *scheduler, int64_t want)
         if (i != SIZE_MAX)
             scheduler->active->selected[i] = true;
     }
-    jobq__coordination_keep_active(scheduler);
+    jobq__rounds_keep_active(scheduler);
     return jobq__active_select(scheduler,
                                /* is_fetch */ want > 0 && !uses_hook_queues(scheduler));
 }
@@ -428,6 +429,6 @@ bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *infl
      * now, because no other worker is woken for it, and the handler is about to block this
      * process. */
     if (reports_start)
-        jobq__coordination_run(scheduler);
+        jobq__rounds_run_due(scheduler);
     return inflight->phase == JOBQ__INFLIGHT_PREFETCHED;
 }

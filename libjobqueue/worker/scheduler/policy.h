@@ -109,7 +109,7 @@ typedef struct {
         int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms, backlogs_at_ms;
         int64_t resend_at_ms; /* when to try again to settle jobs.postponed */
         /* When to run the next "round" of background work, which fires schedules, advances batches
-         * and applies rate and concurrency limits (coordination.h). */
+         * and applies rate and concurrency limits (rounds.h). */
         int64_t round_at_ms;
         int64_t status_at_ms;   /* when to ask the store whether a round is due */
         int64_t children_at_ms; /* when to wake up to assign jobs or to autoscale */

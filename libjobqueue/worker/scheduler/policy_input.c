@@ -8,12 +8,12 @@
  * `unsettled` until its outcome is stored.
  */
 #include "worker/scheduler/control.h"
-#include "worker/scheduler/coordination.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
+#include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/write_ahead.h"
 
@@ -116,7 +116,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
     input->outage.in_doubt = scheduler->reconcile->needed; /* a store reply was lost */
     jobq__control_update_input(scheduler); /* the pause, restart and cancel requests in the store */
-    jobq__coordination_update_input(scheduler);
+    jobq__rounds_update_input(scheduler);
     jobq__progress_set_deadline(scheduler);
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
     input->deadlines.metrics_at_ms =

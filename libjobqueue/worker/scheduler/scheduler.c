@@ -25,6 +25,7 @@
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/report.h"
+#include "worker/scheduler/rounds.h"
 #include "worker/scheduler/settlement.h"
 
 bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler)
@@ -88,8 +89,8 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
     if (jobq__control_is_due(scheduler) && !jobq__outage_is_backing_off(scheduler))
         jobq__control_read(scheduler);
     /* The exchange may have revealed or created work for the coordinator. */
-    if (!jobq__coordination_yields_to_jobs(scheduler) && !jobq__outage_is_backing_off(scheduler))
-        jobq__coordination_run(scheduler);
+    if (!jobq__rounds_yields_to_jobs(scheduler) && !jobq__outage_is_backing_off(scheduler))
+        jobq__rounds_run_due(scheduler);
 }
 
 /* Makes the selected store calls. Each one may fail and start a backoff, which skips the rest. */
@@ -109,7 +110,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
     if (actions->maintain && !jobq__outage_is_backing_off(scheduler))
         jobq__maintenance_run(scheduler);
     if (actions->coordinate && !jobq__outage_is_backing_off(scheduler))
-        jobq__coordination_run(scheduler);
+        jobq__rounds_run_due(scheduler);
     if (actions->exchange && !jobq__outage_is_backing_off(scheduler))
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))

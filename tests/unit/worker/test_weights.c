@@ -20,6 +20,7 @@
 #include "worker/scheduler/exchange.h"
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/weights.h"
 #include "worker/worker.h"
@@ -113,7 +114,7 @@ static void run_jobs_with_slow_queue(int total, int want, int slow)
 
         assert_true(exchanges < 10 * total + 10);
         assert_ok(jobq__exchange_run(scheduler, want, /* want_rescued */ 0));
-        jobq__coordination_run(scheduler);
+        jobq__rounds_run_due(scheduler);
         while ((inflight = scheduler->jobs->prefetched.first) != NULL) {
             const int i = inflight->delivery->queue[0] - 'a';
 
@@ -338,7 +339,7 @@ static void test_timer_from_a_wrong_clock_is_corrected_at_once(void **state)
     assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0)); /* settles */
     assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
     assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    jobq__coordination_run(scheduler);
+    jobq__rounds_run_due(scheduler);
     assert_ok(jobq__store_advance_time(queue->store, 1000));
     run_jobs(1, /* want */ 1);
 }
@@ -360,7 +361,7 @@ static void test_cancelled_flow_leaves_a_paused_queue_within_seconds(void **stat
     assert_ok(jobq_queue_pause(queue, "a", 1, /* ttl_ms */ 0));
     start_worker("1,1,1");
     assert_ok(jobq__control_read(scheduler));
-    jobq__coordination_run(scheduler);
+    jobq__rounds_run_due(scheduler);
     cancel.flow = jobq__slice_text(jobq_flow_id(flow));
     assert_ok(jobq__flow_send(queue->store, &cancel));
     jobq_flow_free(flow);
@@ -368,7 +369,7 @@ static void test_cancelled_flow_leaves_a_paused_queue_within_seconds(void **stat
     jobq__clock_shift(5000, 5000);
     scheduler->now_ms = jobq__clock_mono_ms();
     for (int i = 0; i < 3; i++)
-        jobq__coordination_run(scheduler);
+        jobq__rounds_run_due(scheduler);
     assert_ok(jobq_queue_stats(queue, "a", 1, stats));
     assert_int_equal(stats[JOBQ_STAT_BACKLOG], 0);
 }

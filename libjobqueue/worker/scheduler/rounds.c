@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides when this worker runs a round for each of its queues. A round is one run of the
+ * coordinator, the code that applies limits, fires schedules and advances chains and batches.
+ *
+ * A queue needs a round when one of its timers is due, such as a schedule's next run, or when this
+ * worker could use jobs that were blocked by a limit which now has room. queue->status, which
+ * fetches keep up to date, shows both. A round must wait while another process has the queue's
+ * claim, a lock that expires.
+ *
+ * Times in queue->status are on the store's clock. The worker's own deadlines and scheduler->now_ms
+ * are monotonic. `i` is always an index into scheduler->queues.
+ */
+#include "worker/scheduler/rounds.h"
+
+#include "orchestration/coordinator/round.h"
+#include "worker/scheduler/active.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/run_round.h"
+
+enum {
+    STATUS_POLL_MS = 1000, /* the maximum age of a queue's status in a busy worker */
+    /* A worker with stop_when_empty waits for a pending round, unless more than this many have
+     * failed in a row. */
+    MAX_AWAITED_FAILURES = 3,
+    /* The longest time between rounds of a queue with a timer, and of a paused queue. */
+    MAX_TIMER_WAIT_MS = 60000,
+    MAX_PAUSED_WAIT_MS = 5000,
+    /* The most rounds in a row for queues without known work, so that jobs start in between. */
+    MAX_PERIODIC_ROUNDS = 8
+};
+
+/* Returns how many blocked jobs a round should make ready: none if this worker will not fetch
+ * from the queue. */
+static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
+{
+    const bool fetches = scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
+                         !scheduler->input.control.paused && !scheduler->control->paused[i];
+
+    return fetches ? scheduler->coordination->queues[i].demand : 0;
+}
+
+/* Whether a round is due, or could unblock jobs that this worker wants. */
+static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
+{
+    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+
+    return jobq__round_has_work(&queue->status, current_demand(scheduler, i), queue->min_priority,
+                                store_now_ms);
+}
+
+/* Whether the queue's next timer is further away than it was at the last round. */
+static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t store_now_ms)
+{
+    return queue->status.due_at_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS;
+}
+
+/* Returns the store time of the next round for a queue that has no work now, or 0 for never.
+ * Normally that is when its next timer is due. "Periodic" rounds run earlier in two cases:
+ * - If the store's clock is set back by an hour, a timer would fire an hour late, and only a round
+ *   corrects it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once
+ *   if the worker notices the change.
+ * - No fetch reports the status of a paused queue. It gets a round every MAX_PAUSED_WAIT_MS, to
+ *   find work such as a cancelled batch. */
+static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
+                              int64_t store_now_ms)
+{
+    const int64_t due_ms = queue->status.due_at_ms;
+    const int64_t periodic_ms =
+        queue->last_round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
+
+    if (due_ms == 0 && !is_paused)
+        return 0;
+    if (periodic_ms <= store_now_ms || clock_was_set_back(queue, store_now_ms))
+        return store_now_ms;
+    return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
+}
+
+/* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or 0
+ * for never. A round waits for the end of this worker's backoff and of another process's claim. */
+static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
+{
+    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+    const jobq_queue_status *status = &queue->status;
+    const int64_t at_ms = has_work(scheduler, i, store_now_ms)
+                              ? store_now_ms
+                              : timer_round_at(queue, scheduler->control->paused[i], store_now_ms);
+    const int64_t retry_ms = store_now_ms + (queue->retry_at_ms - scheduler->now_ms);
+    const int64_t earliest_ms = jobq__max(retry_ms, status->claimed_until_ms);
+
+    return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
+}
+
+/* Whether passing the fetched jobs to child processes is more urgent than running a round. */
+bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler)
+{
+    return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
+           scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
+}
+
+/* Returns the monotonic time at which the queue's status must be read again.
+ *
+ * A worker with very many queues ignores those that it knows to be idle, and the others are
+ * "active" (active.h). The status therefore counts as fresh when a queue becomes active. */
+static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
+{
+    const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
+    const int64_t active_ms = scheduler->active->since_ms[i];
+
+    return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
+}
+
+/* Fills the input from which policy.c chooses the worker's next action: when the next round and the
+ * next status poll are due (0 = never), and whether a worker that stops on empty queues must first
+ * wait for a round. */
+void jobq__rounds_update_input(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *input = &scheduler->input;
+    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
+
+    input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
+    input->fetch.round_pending = false;
+    for (size_t k = 0; k < scheduler->active->count; k++) {
+        const size_t i = scheduler->active->indexes[k];
+        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+        const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
+        /* While fetched jobs wait to be dispatched, rounds get at most a third of the time. */
+        const int64_t earliest_ms = queue->round_ended_mono_ms + 2 * queue->round_duration_ms;
+        int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
+
+        if (at_mono_ms < earliest_ms && jobq__rounds_yields_to_jobs(scheduler))
+            at_mono_ms = earliest_ms;
+        if (at_ms > 0)
+            jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
+        if (!scheduler->control->paused[i])
+            jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
+        input->fetch.round_pending |=
+            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, store_now_ms);
+    }
+}
+
+/* Keeps the queues that need a round from being ignored as idle. */
+void jobq__rounds_keep_active(jobq__scheduler *scheduler)
+{
+    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
+
+    for (size_t k = 0; k < scheduler->active->count; k++) {
+        const size_t i = scheduler->active->indexes[k];
+        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+
+        scheduler->active->selected[i] |= queue->must_block_ready_jobs ||
+                                          queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+                                          next_round_at(scheduler, i, store_now_ms) == store_now_ms;
+    }
+}
+
+/* Runs one round for each active queue whose round is due. */
+void jobq__rounds_run_due(jobq__scheduler *scheduler)
+{
+    int rc = 0, periodic_rounds = 0;
+
+    scheduler->coordination->expects_urgent_job = false;
+    for (size_t k = 0; k < scheduler->active->count && rc == 0; k++) {
+        const size_t i = scheduler->active->indexes[k];
+        const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
+
+        /* Jobs that were pushed before their limit was set must be blocked first. */
+        if (scheduler->coordination->queues[i].must_block_ready_jobs)
+            rc = jobq__coordination_block_ready_jobs(scheduler, i);
+        if (rc < 0 || next_round_at(scheduler, i, store_now_ms) != store_now_ms)
+            continue;
+        if (!has_work(scheduler, i, store_now_ms)) {
+            periodic_rounds++;
+            if (periodic_rounds > MAX_PERIODIC_ROUNDS)
+                continue;
+        }
+        if (!jobq__run_round(scheduler, i, current_demand(scheduler, i)))
+            return; /* in an outage, each further round could wait for a timeout */
+    }
+    if (rc < 0)
+        jobq__outage_record_failure(scheduler, rc);
+}
