@@ -22,7 +22,7 @@
 #include "util/rng.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
-#include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/resolve.h"
 #include "worker/scheduler/write_ahead.h"

@@ -30,6 +30,7 @@
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/members.h"

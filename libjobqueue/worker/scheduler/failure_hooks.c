@@ -5,7 +5,7 @@
  *
  * 1. The store write that marks a job dead also inserts its hook, into a separate hook queue.
  * 2. Ordinary fetches leave the hook queues out, so the worker fetches from ("polls") them now.
- * 3. The hook runs like any other job.
+ * 3. The hook runs much like any other job (hook_job.c).
  * 4. If it fails, it is retried after a delay. After three tries it is logged and discarded.
  *
  * The caller is the scheduler, the worker's loop that fetches jobs and stores their outcomes. This
@@ -22,18 +22,14 @@
 
 #include <string.h>
 
-#include "api/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "driver/common.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 
 enum {
-    TRIES = 3,
-    FIRST_RETRY_MS = 1000,
-    SECOND_RETRY_MS = 2000,
-
     /* A delayed job becomes ready only when the store's periodic maintenance "promotes" it. */
     PROMOTION_MS = 500,      /* how long that is expected to take, once a retry is due */
     PROMOTION_MAX_MS = 5000, /* how much longer the worker waits for it at most */
@@ -128,72 +124,6 @@ void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflig
         scheduler->input.hooks.should_fetch = true;
 }
 
-/* ---- running hooks --------------------------------------------------------------------------- */
-
-/* A timeout of 0 is unlimited. */
-static int64_t longer_timeout(int64_t job_ms, int64_t worker_ms)
-{
-    return job_ms > 0 && (worker_ms == 0 || worker_ms > job_ms) ? worker_ms : job_ms;
-}
-
-/* Turns `policy`, which has the options of the dead job, into the retry policy of its hook. */
-void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy)
-{
-    /* A short timeout that suits the job may not suffice for reporting its failure. */
-    const int64_t timeout_ms = longer_timeout(policy->timeout_ms, scheduler->settings->timeout_ms);
-
-    *policy = (jobq__policy){.tries = TRIES,
-                             .tries_given = true,
-                             .unresolved = policy->unresolved,
-                             .timeout_ms = timeout_ms,
-                             .timeout_grace_ms = policy->timeout_grace_ms,
-                             .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
-                             .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
-}
-
-/* Reads the hook's dead job into hook->dead_job, unless it is too large to pass to a child. Adds
- * its size to *bytes. Returns 0 or an error code. */
-static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_t *bytes)
-{
-    jobq_info *dead = NULL;
-    jobq_slice packed;
-    int rc;
-
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = jobq__info_for_failure_hook(scheduler->worker->queue, hook->record, &dead);
-    if (rc < 0)
-        return rc;
-    packed = jobq__info_pack(dead, &hook->fetch->batch.arena);
-    jobq_info_free(dead);
-    *bytes += packed.n;
-    if (hook->record->body.n + packed.n <= scheduler->worker->shared.body_buffer_size)
-        hook->dead_job = packed;
-    return 0;
-}
-
-/* Reads the dead jobs of the fetched hooks, so that child processes need no store connection for
- * that. It stops at JOBQ__PREFETCH_BYTES, and at the first error so that an outage costs only one
- * timeout. The children load the remaining jobs themselves. */
-void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
-{
-    size_t bytes = 0;
-
-    if (!scheduler->children)
-        return;
-    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
-         inflight = inflight->next) {
-        const bool needs_dead_job =
-            inflight->delivery->is_hook_job && inflight->record && !inflight->dead_job.p;
-
-        bytes += inflight->dead_job.n; /* loaded by an earlier call */
-        if (needs_dead_job && bytes < JOBQ__PREFETCH_BYTES &&
-            load_dead_job(scheduler, inflight, &bytes) < 0) {
-            jobq__error_clear();
-            return;
-        }
-    }
-}
-
 /* ---- polling --------------------------------------------------------------------------------- */
 
 /* Two timers in scheduler->hooks trigger a later poll: retry_due_ms for the retry of a hook, and
@@ -223,7 +153,7 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
     scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = true;
-    expect_retry(scheduler, SECOND_RETRY_MS);
+    expect_retry(scheduler, JOBQ__HOOK_LAST_RETRY_MS);
 }
 
 /* Called after a poll at or past the time when a hook's retry was due. If the store has due delayed
@@ -329,73 +259,13 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
 
 /* ---- after a hook has run -------------------------------------------------------------------- */
 
-/* A hook that would become a dead job is completed instead, and the store keeps no record of it. */
-void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
-{
-    if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)
-        return;
-    inflight->disposition.op = JOBQ_OP_DONE; /* `reason` stays, for jobq__hooks_complete */
-    inflight->disposition.keep_ms = 0;
-    inflight->disposition.keep_tombstone = false;
-}
-
-static const char *dead_job_id(jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    jobq__dead_job death = {0};
-
-    if (inflight->record &&
-        jobq__failure_hook_read(inflight->record->body, &scheduler->arena, &death))
-        return death.id.p;
-    return "(unknown id)";
-}
-
-static jobq__job_error hook_error(jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    jobq__job_error error = jobq__inflight_error(inflight, &scheduler->arena);
-
-    if (jobq__job_error_is_empty(&error))
-        error.message = jobq__slice_text(jobq_outcome_display_name(inflight->outcome));
-    return error;
-}
-
-static void log_discarded(jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    const jobq__job_error error = hook_error(scheduler, inflight);
-    const jobq__delivery *delivery = inflight->delivery;
-
-    if (inflight->disposition.reason == JOBQ__REASON_UNKNOWN_NAME ||
-        inflight->disposition.reason == JOBQ__REASON_UNSUPPORTED_VERSION)
-        jobq__logger_error(scheduler->logger,
-                           "the failure hook of job %s (\"%s\") was discarded: no worker on "
-                           "its queue has a handler for version %d",
-                           dead_job_id(scheduler, inflight), delivery->name,
-                           (int)delivery->version);
-    else
-        jobq__logger_exception(scheduler->logger, &error,
-                               "the failure hook of job %s (\"%s\") was discarded after %d tries",
-                               dead_job_id(scheduler, inflight), delivery->name, TRIES);
-}
-
-static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    const jobq__job_error error = hook_error(scheduler, inflight);
-    const jobq__delivery *delivery = inflight->delivery;
-
-    jobq__logger_exception(
-        scheduler->logger, &error,
-        "the failure hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
-        dead_job_id(scheduler, inflight), delivery->name,
-        (long long)(delivery->counters.failures + delivery->counters.crashes + 1), TRIES,
-        (long long)((inflight->disposition.delay_ms + 999) / 1000));
-}
-
 static void expect_and_log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (jobq__inflight_lacks_handler(inflight)) /* this worker cannot run it */
         return;
     expect_retry(scheduler, inflight->disposition.delay_ms);
     if (inflight->status == 0 && inflight->outcome != JOBQ_OUTCOME_RELEASED)
-        log_retry(scheduler, inflight);
+        jobq__hooks_log_retry(scheduler, inflight);
 }
 
 /* Handles the store's reply to a hook's own outcome. If the write was rejected or has requeued the
@@ -408,5 +278,5 @@ void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *infl
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
         expect_and_log_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)
-        log_discarded(scheduler, inflight);
+        jobq__hooks_log_discarded(scheduler, inflight);
 }

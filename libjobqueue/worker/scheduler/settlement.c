@@ -25,6 +25,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/report.h"
 
