@@ -36,6 +36,7 @@
 #include "worker/scheduler/members.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/peers.h"
+#include "worker/scheduler/postponed.h"
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/rounds.h"
@@ -344,7 +345,7 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
     jobq__outage_record_success(scheduler, exchange->now_ms);
     jobq__control_record_version(scheduler, exchange->control_version);
     requeued = complete_settlements(scheduler, exchange->settle_count);
-    jobq__settlement_schedule_resend(scheduler, includes_postponed);
+    jobq__postponed_schedule_resend(scheduler, includes_postponed);
     jobq__weights_record_exchange(scheduler, exchange);
     more_queues = jobq__coordination_record_exchange(scheduler, exchange);
     fetched = accept_all(scheduler, fetch);

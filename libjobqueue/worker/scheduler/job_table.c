@@ -206,7 +206,7 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
                                             inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->input.hooks.unfinished--;
-    /* The job's result no longer occupies its child's slot (see move_result_out_of_child). */
+    /* The job's result no longer occupies its child's slot. */
     if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
 }
@@ -247,15 +247,12 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
     }
 }
 
-/* ---- outcomes that cannot be stored yet ------------------------------------------------------ */
-
-/* An ended job's error and result normally stay in its child's slot until they are stored. Until
- * then, the child cannot reuse that memory or be replaced. If a database lock prevents the write,
- * the job is "postponed". The lock may last long, so the data is moved out of the slot. */
+/* ---- freeing an entry ------------------------------------------------------------------------ */
 
 /* Lets the child reuse its overflow buffer, which holds one large result. Call this before freeing
  * the delivery: in the other order, a crash in between would leave the buffer occupied forever. */
-static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+void jobq__jobs_release_result_buffer(const jobq__scheduler *scheduler,
+                                      const jobq__inflight *inflight)
 {
     jobq__slot *slot = child_of(scheduler, inflight)->slot;
 
@@ -264,67 +261,12 @@ static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__
     jobq__slot_wake(slot); /* the child may be waiting for the buffer */
 }
 
-/* Makes *bytes point to a heap copy in *own, unless it does already. Returns false if memory ran
- * out. */
-static bool copy_unless_owned(jobq_slice *bytes, char **own)
-{
-    if (bytes->n == 0 || bytes->p == *own)
-        return true;
-    jobq__free(*own);
-    *own = jobq__memdup(bytes->p, bytes->n);
-    if (*own != NULL)
-        bytes->p = *own;
-    return *own != NULL;
-}
-
-/* Copies the outcome to shared memory, where a new dispatcher would find it after a crash. */
-static void save_outcome_in_delivery(const jobq__inflight *inflight)
-{
-    jobq__delivery *delivery = inflight->delivery;
-
-    /* The handler may have asked for a retry with a new payload (a revision). A crash would lose
-     * that payload, so STOPPED makes the new dispatcher repeat the attempt instead. */
-    delivery->postponed.outcome =
-        jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
-    delivery->postponed.delay_ms = inflight->delay_ms;
-    delivery->postponed.ran_us = inflight->ran_us;
-    delivery->postponed.has_done_statement = inflight->has_done_statement;
-    atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
-}
-
-/* Copies the job's error and result to the heap, and takes the job out of child->unsettled, the
- * number of ended jobs that still occupy the slot. If memory runs out, the job stays there. */
-static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
-        !copy_unless_owned(&inflight->result_data, &inflight->own_result))
-        return;
-    save_outcome_in_delivery(inflight);
-
-    if (inflight->result_in_overflow)
-        release_result_buffer(scheduler, inflight);
-    child_of(scheduler, inflight)->unsettled--;
-    inflight->result_in_overflow = inflight->counted_in_child = false;
-}
-
-/* Marks an ended job as postponed. It may be marked repeatedly. */
-void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    if (!inflight->postponed)
-        scheduler->jobs->postponed_count++;
-    inflight->postponed = true;
-    if (inflight->counted_in_child)
-        move_result_out_of_child(scheduler, inflight);
-}
-
-/* ---- freeing an entry ------------------------------------------------------------------------ */
-
 static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->fetch)
         unref_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
-        release_result_buffer(scheduler, inflight);
+        jobq__jobs_release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result);
     jobq__inflight_set_log(inflight, (jobq__job_log){0}); /* frees the log */
     jobq__free(inflight->own_job_error);

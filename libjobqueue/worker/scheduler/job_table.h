@@ -23,7 +23,7 @@ typedef struct jobq__job_table {
     jobq__inflight_list unused, prefetched, ended;
 
     size_t assigned_count;       /* jobs in phase ASSIGNED */
-    size_t postponed_count;      /* see jobq__jobs_postpone */
+    size_t postponed_count;      /* ended jobs that cannot be stored yet (postponed.h) */
     int64_t ran_count;           /* jobs whose handler has run; see jobq__jobs_count_run */
     int64_t hook_count;          /* internal jobs that run a dead job's `failed` callback */
     size_t progress_dirty_count; /* running jobs with unwritten progress */
@@ -63,10 +63,6 @@ void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Moves a job to ENDED. A later store call writes its outcome. */
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome);
-/* Marks an ended job whose outcome cannot be stored yet, usually because of a database lock. Its
- * result is copied out of the child's shared memory, so that the lock does not hold up the
- * child. */
-void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Ends all prefetched jobs as unstarted, so that they go back to their queues. */
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler);
 /* Handles a job that is no longer reserved for this worker. An unstarted one is dropped. A running
@@ -82,6 +78,9 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Decides from the retry policy whether an ended job is done, retried, dead and so on, and saves
  * that in inflight->disposition. Further calls keep the first decision. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Lets the job's child reuse its buffer for a large result, which this job has occupied. */
+void jobq__jobs_release_result_buffer(const jobq__scheduler *scheduler,
+                                      const jobq__inflight *inflight);
 /* Removes a job that will not start after all from the running list. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Whether the handler has asked for a done statement: SQL that completes the job in the

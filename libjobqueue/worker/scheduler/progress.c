@@ -21,6 +21,7 @@
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/postponed.h"
 #include "worker/scheduler/settlement.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };

@@ -4,9 +4,6 @@
  * done, dead or ready again, like an ack or nack. Settlements are sent together in an "exchange",
  * the store call that also fetches new jobs (exchange.c). A jobq__inflight is the worker's record
  * of a job that it has reserved.
- *
- * If another transaction has locked a job, the worker does not wait for the lock. It postpones the
- * settlement: the job stays reserved, and the settlement is sent again after a short delay.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
 #define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
@@ -17,10 +14,9 @@
 /* The settlements of the current exchange. */
 typedef struct jobq__settlements {
     jobq_settlement *items;
-    jobq__inflight **jobs;   /* the job of each item */
-    size_t max;              /* the most items that one exchange may send */
-    int64_t resend_delay_ms; /* doubles while settlements remain postponed */
-    bool abandoned;          /* the worker has given up on storing its outcomes */
+    jobq__inflight **jobs; /* the job of each item */
+    size_t max;            /* the most items that one exchange may send */
+    bool abandoned;        /* the worker has given up on storing its outcomes */
 } jobq__settlements;
 
 /* ---- start and shutdown ---------------------------------------------------------------------- */
@@ -34,9 +30,6 @@ void jobq__settlements_free(jobq__scheduler *scheduler);
 
 /* ---- before an exchange, for each ended job -------------------------------------------------- */
 
-/* Whether to send the job's settlement now. That is false only during the delay of a postponed
- * one. */
-bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
 /* Builds the job's settlement in `out`, whose strings are valid until the exchange is complete.
  *
  * For some jobs it must first ask the store whether they have work to undo, such as a charge to
@@ -49,9 +42,6 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
 /* Handles the store's reply for one job, which the caller has put into inflight->status. Reports
  * the outcome and frees `inflight`, unless the settlement must be sent again. */
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Call once, after all replies. Sets when to send the postponed settlements again. `resent` says
- * that this exchange has just tried them, so that a new, longer delay begins. */
-void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
 
 /* ---- updates, after which the job is still reserved ------------------------------------------ */
 

@@ -20,6 +20,7 @@
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/peers.h"
+#include "worker/scheduler/postponed.h"
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/resolve.h"
@@ -45,6 +46,7 @@ typedef struct {
     jobq__maintenance maintenance;
     jobq__outage outage;
     jobq__peers peers;
+    jobq__postponed postponed;
     jobq__progress progress;
     jobq__reconcile reconcile;
     jobq__resolve_cache resolved;
@@ -73,6 +75,7 @@ static jobq__scheduler *allocate(void)
     all->common.maintenance = &all->maintenance;
     all->common.outage = &all->outage;
     all->common.peers = &all->peers;
+    all->common.postponed = &all->postponed;
     all->common.progress = &all->progress;
     all->common.reconcile = &all->reconcile;
     all->common.resolved = &all->resolved;

@@ -47,6 +47,7 @@ typedef struct {
     struct jobq__maintenance *maintenance;   /* when to requeue due and orphaned jobs */
     struct jobq__outage *outage;             /* backs off after failed store calls */
     struct jobq__peers *peers;               /* what is known about other workers */
+    struct jobq__postponed *postponed;       /* when to resend outcomes that met a lock */
     struct jobq__progress *progress;         /* stores the progress of running jobs */
     struct jobq__reconcile *reconcile;       /* rechecks reservations after a lost reply */
     struct jobq__resolve_cache *resolved;    /* options of handlers that are found at run time */

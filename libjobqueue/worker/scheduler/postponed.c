@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Handles ended jobs whose outcome cannot be stored yet, usually because another transaction has
+ * locked the job's row. The worker does not wait for the lock. It keeps the job reserved, and
+ * repeats the write (the "settlement") after a growing delay.
+ *
+ * A job's error and result normally stay in the shared memory ("slot") of the child process that
+ * ran it until they are stored. Meanwhile, the child cannot reuse that memory or be replaced. A
+ * lock may last long, so the data of a postponed job is moved out of the slot.
+ *
+ * In a worker with children, this code runs in the dispatcher, the process that fetches jobs.
+ */
+#include "worker/scheduler/postponed.h"
+
+#include "util/alloc.h"
+#include "worker/scheduler/job_table.h"
+
+enum {
+    RESEND_MIN_MS = 2, /* most locks last only until another process has committed */
+    RESEND_MAX_MS = 500,
+    LOG_LOCK_AFTER_MS = 1000
+};
+
+/* Makes *bytes point to a heap copy in *own, unless it does already. Returns false if memory ran
+ * out. */
+static bool copy_unless_owned(jobq_slice *bytes, char **own)
+{
+    if (bytes->n == 0 || bytes->p == *own)
+        return true;
+    jobq__free(*own);
+    *own = jobq__memdup(bytes->p, bytes->n);
+    if (*own != NULL)
+        bytes->p = *own;
+    return *own != NULL;
+}
+
+/* Copies the outcome to shared memory, where a new dispatcher would find it after a crash. */
+static void save_outcome_in_delivery(const jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+
+    /* The handler may have asked for a retry with a new payload (a revision). A crash would lose
+     * that payload, so STOPPED makes the new dispatcher repeat the attempt instead. */
+    delivery->postponed.outcome =
+        jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
+    delivery->postponed.delay_ms = inflight->delay_ms;
+    delivery->postponed.ran_us = inflight->ran_us;
+    delivery->postponed.has_done_statement = inflight->has_done_statement;
+    atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
+}
+
+/* Copies the job's error and result to the heap, and takes the job out of child->unsettled, the
+ * number of ended jobs that still occupy the slot. If memory runs out, the job stays there. */
+static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
+        !copy_unless_owned(&inflight->result_data, &inflight->own_result))
+        return;
+    save_outcome_in_delivery(inflight);
+
+    if (inflight->result_in_overflow)
+        jobq__jobs_release_result_buffer(scheduler, inflight);
+    scheduler->children[inflight->delivery->slot].unsettled--;
+    inflight->result_in_overflow = inflight->counted_in_child = false;
+}
+
+/* Marks an ended job as postponed. It may be marked repeatedly. */
+void jobq__postponed_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (!inflight->postponed)
+        scheduler->jobs->postponed_count++;
+    inflight->postponed = true;
+    if (inflight->counted_in_child)
+        move_result_out_of_child(scheduler, inflight);
+}
+
+bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
+}
+
+/* Doubles the delay, which all postponed settlements share, and starts it anew. */
+void jobq__postponed_back_off(jobq__scheduler *scheduler)
+{
+    int64_t *delay_ms = &scheduler->postponed->resend_delay_ms;
+
+    *delay_ms = *delay_ms ? 2 * *delay_ms : RESEND_MIN_MS;
+    if (*delay_ms > RESEND_MAX_MS)
+        *delay_ms = RESEND_MAX_MS;
+    scheduler->input.deadlines.resend_at_ms = scheduler->now_ms + *delay_ms;
+}
+
+/* Sets when to send the postponed settlements again. `resent` says that they were just tried. */
+void jobq__postponed_schedule_resend(jobq__scheduler *scheduler, bool resent)
+{
+    if (scheduler->jobs->postponed_count == 0) {
+        scheduler->postponed->resend_delay_ms = 0;
+        scheduler->input.deadlines.resend_at_ms = 0;
+    } else if (resent) {
+        jobq__postponed_back_off(scheduler);
+    }
+}
+
+void jobq__postponed_add_locked(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__postponed_add(scheduler, inflight);
+    if (scheduler->now_ms - inflight->ended_mono_ms >= LOG_LOCK_AFTER_MS &&
+        jobq__scheduler_should_log(scheduler, "locked", jobq__slice("", 0)))
+        jobq__logger_info(scheduler->logger,
+                          "Job %s is locked by another transaction; its outcome will be stored "
+                          "when that ends",
+                          inflight->delivery->id);
+}
