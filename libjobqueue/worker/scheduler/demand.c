@@ -15,12 +15,12 @@
 #include "worker/scheduler/demand.h"
 
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/long_running.h"
+#include "worker/scheduler/standby.h"
 #include "worker/scheduler/write_ahead.h"
 
 /* A child that leaves a message unread for this long, with room for a job, counts as stuck. */
 enum { STUCK_MS = 100 };
-/* Jobs running longer than this are reported in the heartbeat. */
-enum { REPORT_RUNNING_MS = 1000 };
 
 /* ---- the load of a child --------------------------------------------------------------------- */
 
@@ -132,14 +132,6 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
 
 /* ---- reading the children's state ------------------------------------------------------------ */
 
-static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    if (inflight->is_in_running_list && inflight->is_long_running)
-        return;
-    inflight->is_in_running_list = inflight->is_long_running = true;
-    scheduler->jobs->running_list_changed = true;
-}
-
 /* Hook jobs, the internal jobs that run `failed` callbacks, are not logged. */
 static void log_start_once(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
@@ -153,12 +145,8 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
 {
     if (needs_handler_lookup(inflight))
         return;
-    if (ran_ms >= REPORT_RUNNING_MS) {
-        report_in_heartbeat(scheduler, inflight);
-        /* Jobs that were fetched together share memory. A long job gets a copy of its data, so that
-         * it does not keep all of that memory allocated. */
-        jobq__jobs_detach_record(scheduler, inflight);
-    }
+    if (ran_ms >= JOBQ__LONG_RUNNING_MS)
+        jobq__mark_long_running(scheduler, inflight);
     if (scheduler->settings->verbose)
         log_start_once(scheduler, inflight);
 }
@@ -236,39 +224,17 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
-/* The order in which set_standbys keeps children active. */
-enum { BUSY, RECYCLE_DUE, OTHER };
-
-static int standby_group(const jobq__child_state *child)
-{
-    if (child->assigned.count > 0)
-        return BUSY;
-    return atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE : OTHER;
-}
-
 /* A replacement child starts before the child that it replaces has exited, so more than pool_size
- * children can be ready for jobs. This puts the surplus on standby, where they receive none.
- * Children stay active in this order: those that have jobs, those that are due for recycling, then
- * the others. */
+ * children can be ready for jobs. This puts the surplus on standby, where they receive none. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
-    size_t remaining = atomic_load(&scheduler->control_block->pool_size), accepting = 0;
+    const size_t pool_size = atomic_load(&scheduler->control_block->pool_size);
+    size_t accepting = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         accepting += scheduler->children[i].accepts_jobs;
-    if (accepting <= remaining)
-        return;
-    for (int group = BUSY; group <= OTHER; group++)
-        for (size_t i = 0; i < scheduler->child_count; i++) {
-            jobq__child_state *child = &scheduler->children[i];
-
-            if (!child->accepts_jobs || standby_group(child) != group)
-                continue;
-            child->standby = remaining == 0;
-            child->accepts_jobs = !child->standby;
-            if (remaining > 0)
-                remaining--;
-        }
+    if (accepting > pool_size)
+        jobq__standby_choose(scheduler->children, scheduler->child_count, pool_size);
 }
 
 /* ---- the demand of the whole worker ---------------------------------------------------------- */

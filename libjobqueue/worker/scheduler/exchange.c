@@ -143,8 +143,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
-    if (--fetch->ref_count == 0)
-        jobq__jobs_release_batch(scheduler, fetch);
+    jobq__jobs_unref_batch(scheduler, fetch);
     return n;
 }
 

@@ -87,13 +87,6 @@ static jobq__inflight **lookup_entry(jobq__child_state *child, const jobq__infli
     return &child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY];
 }
 
-/* Drops one job's reference to its fetch batch, and releases the batch with the last one. */
-static void unref_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
-{
-    if (--fetch->ref_count == 0)
-        jobq__jobs_release_batch(scheduler, fetch);
-}
-
 /* ---- adding and assigning jobs --------------------------------------------------------------- */
 
 /* Returns a cleared entry to fill in and pass to jobq__jobs_add, or NULL if the table is full. */
@@ -264,7 +257,7 @@ void jobq__jobs_release_result_buffer(const jobq__scheduler *scheduler,
 static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->fetch)
-        unref_batch(scheduler, inflight->fetch);
+        jobq__jobs_unref_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
         jobq__jobs_release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result);
@@ -377,47 +370,4 @@ void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fet
     fetch->ref_count = 0;
     fetch->next = scheduler->jobs->free_batches;
     scheduler->jobs->free_batches = fetch;
-}
-
-/* Copies only the fields that are still read after a job has started. Returns NULL if memory runs
- * out. */
-static jobq_record *copy_started_record(jobq_batch *batch, const jobq_record *record)
-{
-    jobq_record *copy = jobq_batch_add(batch);
-
-    if (!copy)
-        return NULL;
-    copy->header = jobq_batch_copy(batch, record->header.p, record->header.n);
-    copy->body = jobq_batch_copy(batch, record->body.p, record->body.n);
-    copy->priority = record->priority;
-    if (record->group.p) {
-        copy->group = jobq_batch_copy(batch, record->group.p, record->group.n);
-        if (!copy->group.p)
-            return NULL;
-    }
-    return copy->header.p && copy->body.p ? copy : NULL;
-}
-
-/* Copies a running job into a batch of its own, so that it does not keep the other jobs of its
- * fetch in memory. Does nothing if memory runs out. */
-void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    jobq__fetch_batch *private_batch;
-    const jobq_record *copy;
-
-    if (!inflight->record || inflight->fetch->batch.count <= 1)
-        return;
-    private_batch = jobq__jobs_acquire_batch(scheduler);
-    if (!private_batch)
-        return;
-    copy = copy_started_record(&private_batch->batch, inflight->record);
-    if (!copy) {
-        jobq__jobs_release_batch(scheduler, private_batch);
-        return;
-    }
-
-    unref_batch(scheduler, inflight->fetch);
-    private_batch->ref_count = 1;
-    inflight->fetch = private_batch;
-    inflight->record = copy;
 }

@@ -95,7 +95,12 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler,
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler);
 /* Empties the batch and keeps it for reuse. */
 void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
-/* Copies the job out of its fetch batch, so that a long job does not keep the batch in memory. */
-void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight);
+
+/* Drops one job's reference to its fetch batch, and releases the batch with the last one. */
+static inline void jobq__jobs_unref_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
+{
+    if (--fetch->ref_count == 0)
+        jobq__jobs_release_batch(scheduler, fetch);
+}
 
 #endif

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Keeps a worker from using more child processes than its pool size.
+ *
+ * When a child is due to be replaced (recycled), its replacement starts before it exits. For a
+ * while there are then too many children. The surplus is put on standby, and receives no jobs.
+ */
+#include "worker/scheduler/standby.h"
+
+/* The order in which children are chosen to stay active. */
+enum { BUSY, RECYCLE_DUE, OTHER };
+
+static int standby_group(const jobq__child_state *child)
+{
+    if (child->assigned.count > 0)
+        return BUSY;
+    return atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE : OTHER;
+}
+
+void jobq__standby_choose(jobq__child_state *children, size_t child_count, size_t pool_size)
+{
+    size_t remaining = pool_size;
+
+    for (int group = BUSY; group <= OTHER; group++)
+        for (size_t i = 0; i < child_count; i++) {
+            jobq__child_state *child = &children[i];
+
+            if (!child->accepts_jobs || standby_group(child) != group)
+                continue;
+            child->standby = remaining == 0;
+            child->accepts_jobs = !child->standby;
+            if (remaining > 0)
+                remaining--;
+        }
+}
