@@ -51,4 +51,15 @@ typedef struct jobq__child_state {
     bool needs_wakeup; /* it was sent a job */
 } jobq__child_state;
 
+/* Returns the child's job with this delivery number, or NULL. */
+static inline jobq__inflight *jobq__child_find_assigned(const jobq__child_state *child,
+                                                        uint64_t number)
+{
+    jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
+
+    if (!inflight || inflight->delivery->number != number)
+        return NULL;
+    return inflight->phase == JOBQ__INFLIGHT_ASSIGNED ? inflight : NULL;
+}
+
 #endif

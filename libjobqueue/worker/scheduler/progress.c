@@ -16,19 +16,15 @@
 
 #include <string.h>
 
-#include "core/job/result.h"
 #include "util/clock.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/postponed.h"
+#include "worker/scheduler/running_log.h"
 #include "worker/scheduler/settlement.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
-/* How often logs are read, and how long a job must have run before its log is stored. */
-enum { LOG_INTERVAL_MS = 500 };
-
-/* ---- marking progress to be written ---------------------------------------------------------- */
 
 static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
@@ -54,118 +50,6 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = false;
 }
 
-/* ---- collecting logs and reports ------------------------------------------------------------- */
-
-/* A job's log goes into its history when the attempt ends. Until then, the store keeps it inside
- * the job's progress value. */
-
-/* Returns the child's job with this delivery number (its id in shared memory), or NULL. */
-static jobq__inflight *find_running(const jobq__child_state *child, uint64_t number)
-{
-    jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
-
-    if (!inflight || inflight->delivery->number != number)
-        return NULL;
-    return inflight->phase == JOBQ__INFLIGHT_ASSIGNED ? inflight : NULL;
-}
-
-/* An application may complete a job in its own transaction, with a "done statement"
- * (jobq_job_done_statement). Under REPEATABLE READ, that statement fails if a log was written to
- * the job's row meanwhile. Such a job's log is therefore not stored while it runs. */
-static bool may_store_running_log(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    if (scheduler->progress->omits_running_logs)
-        return false;
-    return !jobq__jobs_has_done_statement(scheduler, inflight);
-}
-
-/* A job may ask for its done statement only after its log has been written. If such a job does not
- * complete, the worker stops storing the logs of all running jobs, so that the retry can
- * succeed. */
-static void omit_running_logs_after_conflict(jobq__scheduler *scheduler,
-                                             const jobq__inflight *ended)
-{
-    if (ended->progress_has_log && ended->has_done_statement && ended->outcome != JOBQ_OUTCOME_DONE)
-        scheduler->progress->omits_running_logs = true;
-}
-
-/* Copies the log of the child's i-th running job from shared memory. There is no lock, so the copy
- * is discarded if another job has taken over the log meanwhile. A job that has only just started is
- * skipped, so that short jobs cost no extra write, unless its child has died. */
-static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
-                     bool child_died)
-{
-    const jobq__run *run = jobq__slot_run(child->slot, i);
-    const uint64_t number = atomic_load(&run->log_delivery);
-    jobq__inflight *inflight = find_running(child, number);
-    char text[JOBQ__JOB_LOG_MAX];
-    jobq__job_log log;
-
-    if (!inflight ||
-        (!child_died && scheduler->now_ms - atomic_load(&run->started_ms) < LOG_INTERVAL_MS))
-        return;
-    log = jobq__log_ring_read(jobq__slot_log(child->slot, i), text);
-    if (!log.text.p || atomic_load(&run->log_delivery) != number)
-        return;
-    if (!jobq__slice_equal(log.text, inflight->log.text) &&
-        may_store_running_log(scheduler, inflight))
-        set_dirty(scheduler, inflight);
-    jobq__inflight_set_log(inflight, log);
-}
-
-/* Decodes the job's latest progress, if any, into *out, with memory from `batch`. If this attempt
- * has reported none, the previous attempt's is read from the store. Returns false on an error. */
-static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__inflight *inflight,
-                                 jobq_batch *batch, jobq__stored_result *out)
-{
-    const jobq__delivery *delivery = inflight->delivery;
-    const bool was_delivered_before = delivery->fence > 1; /* the fence grows per delivery */
-    jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
-
-    if (encoded.n == 0 && was_delivered_before) {
-        int rc;
-
-        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        rc = jobq__store_find(scheduler->store, jobq__slice(delivery->queue, delivery->queue_n),
-                              jobq__slice_text(delivery->id), batch);
-        if (rc < 0 || !batch->first)
-            return false;
-        encoded = batch->first->stored_result;
-    }
-    return encoded.n == 0 || jobq__stored_result_read(encoded, &batch->arena, out);
-}
-
-/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. The store keeps both
- * in one value, so writing the log alone would erase the progress. After an error nothing changes.
- * Returns whether there is any progress to store. */
-static bool embed_log_in_progress(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                  jobq_slice log)
-{
-    jobq__stored_result progress = {0};
-    jobq_batch batch = {0};
-
-    if (load_latest_progress(scheduler, inflight, &batch, &progress)) {
-        progress.log = log;
-        jobq__stored_result_write(&inflight->progress, &progress);
-        inflight->progress_has_log = log.p != NULL;
-    }
-    jobq__batch_free(&batch);
-    return inflight->progress.n > 0;
-}
-
-/* Updates the progress of an ended attempt. A suspended job (one that waits to be continued) keeps
- * its log there. For any other job the log is removed, because it goes into the history. */
-static void keep_log_only_if_suspended(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    omit_running_logs_after_conflict(scheduler, inflight);
-    if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
-        inflight->final_progress_dirty =
-            embed_log_in_progress(scheduler, inflight, inflight->log.text);
-    else if (inflight->progress_has_log)
-        inflight->final_progress_dirty =
-            embed_log_in_progress(scheduler, inflight, (jobq_slice){0});
-}
-
 /* Copies the new logs and progress reports of the child's jobs. A report that the child is still
  * writing is picked up by the next call. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
@@ -175,10 +59,14 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
     const bool child_died = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
     char bytes[JOBQ__PROGRESS_SIZE];
 
-    if (child_died || scheduler->now_ms - child->logs_read_ms >= LOG_INTERVAL_MS) {
+    if (child_died || scheduler->now_ms - child->logs_read_ms >= JOBQ__RUNNING_LOG_INTERVAL_MS) {
         child->logs_read_ms = scheduler->now_ms;
-        for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
-            read_log(scheduler, child, i, child_died);
+        for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
+            jobq__inflight *changed = jobq__running_log_read(scheduler, child, i, child_died);
+
+            if (changed)
+                set_dirty(scheduler, changed);
+        }
     }
 
     if (updates == child->progress_updates)
@@ -187,21 +75,19 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         uint64_t number = 0;
         const size_t n = jobq__slot_read_progress(child->slot, i, &number, bytes);
-        jobq__inflight *inflight = n ? find_running(child, number) : NULL;
+        jobq__inflight *inflight = n ? jobq__child_find_assigned(child, number) : NULL;
 
         if (inflight)
             jobq__progress_record(scheduler, inflight, bytes, n);
     }
 }
 
-/* ---- writing in the next exchange ------------------------------------------------------------ */
-
 /* Adds the job's log, if it has one, to its progress. Returns whether there is anything to
  * store. */
 static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->log.text.p)
-        return embed_log_in_progress(scheduler, inflight, inflight->log.text);
+        return jobq__running_log_embed(scheduler, inflight, inflight->log.text);
     return inflight->progress.n > 0;
 }
 
@@ -225,8 +111,6 @@ size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n)
     return n;
 }
 
-/* ---- handling the replies -------------------------------------------------------------------- */
-
 void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight, int result)
 {
     if (result == JOBQ_EBUSY)
@@ -240,15 +124,13 @@ void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inf
         jobq__jobs_lose_lease(scheduler, inflight);
 }
 
-/* ---- writing in a separate store call -------------------------------------------------------- */
-
 static bool has_unsaved_progress(const jobq__inflight *inflight)
 {
     return inflight->final_progress_dirty && inflight->progress.n > 0;
 }
 
 /* Called before the exchange that stores the outcomes of ended jobs. It first brings the log inside
- * each job's progress up to date (keep_log_only_if_suspended).
+ * each job's progress up to date (running_log.h).
  *
  * It then stores the last progress of the jobs that will be retried, because the next attempt may
  * depend on it. This is a separate call whose errors are ignored, so that a full store still
@@ -265,7 +147,7 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
          inflight && exchange.settle_count < scheduler->settlements->max;
          inflight = inflight->next) {
         if (inflight->log.text.p)
-            keep_log_only_if_suspended(scheduler, inflight);
+            jobq__running_log_finish(scheduler, inflight);
         if (!has_unsaved_progress(inflight) || !jobq__settlement_is_due(scheduler, inflight))
             continue;
         jobq__jobs_decide(scheduler, inflight); /* the retry policy sets `disposition` */
@@ -314,8 +196,6 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__progress_handle_reply(scheduler, inflight, scheduler->settlements->items[0].result);
     return scheduler->settlements->items[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
-
-/* ---- the next write -------------------------------------------------------------------------- */
 
 /* Tells the scheduler's loop when progress must next be written. 0 means never, so a real deadline
  * is at least JOBQ__DUE_NOW (1). */

@@ -16,10 +16,6 @@
 
 typedef struct jobq__progress {
     int64_t stored_ms; /* when progress was last written to the store (monotonic) */
-    /* A handler may complete its job in the application's own transaction, which can fail if a log
-     * was written to the job's row meanwhile. After a suspected conflict of this kind, the worker
-     * stops storing the logs of running jobs. */
-    bool omits_running_logs;
 } jobq__progress;
 
 /* ---- collecting progress --------------------------------------------------------------------- */

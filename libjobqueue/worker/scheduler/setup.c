@@ -24,6 +24,7 @@
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/resolve.h"
+#include "worker/scheduler/running_log.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/settlement.h"
 #include "worker/scheduler/weights.h"
@@ -50,6 +51,7 @@ typedef struct {
     jobq__progress progress;
     jobq__reconcile reconcile;
     jobq__resolve_cache resolved;
+    jobq__running_log running_log;
     jobq__settlements settlements;
     jobq__weights weights;
     jobq__write_ahead write_ahead;
@@ -79,6 +81,7 @@ static jobq__scheduler *allocate(void)
     all->common.progress = &all->progress;
     all->common.reconcile = &all->reconcile;
     all->common.resolved = &all->resolved;
+    all->common.running_log = &all->running_log;
     all->common.settlements = &all->settlements;
     all->common.weights = &all->weights;
     all->common.write_ahead = &all->write_ahead;

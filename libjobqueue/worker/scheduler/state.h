@@ -51,6 +51,7 @@ typedef struct {
     struct jobq__progress *progress;         /* stores the progress of running jobs */
     struct jobq__reconcile *reconcile;       /* rechecks reservations after a lost reply */
     struct jobq__resolve_cache *resolved;    /* options of handlers that are found at run time */
+    struct jobq__running_log *running_log;   /* stores the logs of running jobs */
     struct jobq__settlements *settlements;   /* stores the outcomes of ended jobs */
     struct jobq__weights *weights;           /* shares the worker among its queues */
     struct jobq__write_ahead *write_ahead;   /* writes that must precede a job's start */
