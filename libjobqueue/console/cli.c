@@ -18,7 +18,7 @@
 #include "console/format/print.h"
 #include "driver/store.h"
 #include "util/str.h"
-#include "worker/worker.h"
+#include "worker/prepare.h"
 
 static int create_queue(jobq__cli *cli, const char *dsn)
 {

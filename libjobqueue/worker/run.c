@@ -17,7 +17,7 @@
 #include "util/platform.h"
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
-#include "worker/worker.h"
+#include "worker/prepare.h"
 
 /* run_next is one call in the application's own loop. By default it therefore returns an error
  * after this many consecutive store failures, instead of waiting until the store is back. */

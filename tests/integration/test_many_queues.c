@@ -12,6 +12,7 @@
 #include "driver/store.h"
 #include "harness/stores.h"
 #include "util/alloc.h"
+#include "worker/prepare.h"
 #include "worker/scheduler/active.h"
 #include "worker/scheduler/backlogs.h"
 #include "worker/scheduler/control.h"
@@ -22,7 +23,6 @@
 #include "worker/scheduler/long_wait.h"
 #include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
-#include "worker/worker.h"
 
 enum { QUEUES = 1000, DELIVERIES = 16, LEASE_MS = 600000, BATCH = 500 };
 

@@ -21,6 +21,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/prepare.h"
 #include "worker/scheduler/exchange.h"
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
@@ -30,7 +31,6 @@
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/settlement.h"
 #include "worker/scheduler/write_ahead.h"
-#include "worker/worker.h"
 
 enum { DELIVERIES = 16, LEASE_MS = 30000 };
 

@@ -22,6 +22,7 @@
 #include "util/clock.h"
 #include "worker/common/handlers.h"
 #include "worker/dispatcher/results.h"
+#include "worker/prepare.h"
 #include "worker/scheduler/assign.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/exchange.h"
@@ -29,7 +30,6 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/write_ahead.h"
-#include "worker/worker.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, LARGE_BODY = 200 * 1024 };
 

@@ -14,6 +14,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/rng.h"
+#include "worker/prepare.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/demand.h"
@@ -23,7 +24,6 @@
 #include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/weights.h"
-#include "worker/worker.h"
 
 enum { A, B, C, QUEUES, DELIVERIES = 256 };
 

@@ -15,7 +15,7 @@
 #include "worker/common/handlers.h"
 #include "worker/common/memory.h"
 #include "worker/common/signals.h"
-#include "worker/worker.h"
+#include "worker/prepare.h"
 
 typedef struct {
     jobq_queue *queue;

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The public functions that stop, influence or inspect a worker that has started. jobqueue/worker.h
+ * and jobqueue/sys/worker.h document them.
+ *
+ * An "inline" worker runs handlers in its only process. Any other has child processes for that, a
+ * master that supervises them, and a dispatcher that fetches jobs. The control block is the state
+ * that these processes share during one run, from a start until the worker stops.
+ */
+#include "worker/child/child.h"
+#include "worker/common/signals.h"
+#include "worker/inline/inline.h"
+#include <jobqueue/sys/binding.h>
+
+/* ---- called in a process that runs handlers -------------------------------------------------- */
+
+bool jobq_worker_is_interrupted(const jobq_worker *worker)
+{
+    return worker->interrupted;
+}
+
+/* Asks the master to replace this child after its current job. `text` is the reason. */
+void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
+{
+    if (worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker))
+        jobq__child_recycle_with_error(worker, text, n);
+}
+
+/* Whether this process is a child or a running inline worker, and not a fork made by a handler. */
+static bool runs_handlers(const jobq_worker *worker)
+{
+    return !jobq__worker_is_forked(worker) && (worker->child || worker->inline_state);
+}
+
+/* Called when one of the application's database connections has become unusable. */
+void jobq_worker_abandon_connection(jobq_worker *worker)
+{
+    if (!runs_handlers(worker))
+        return;
+    worker->abandoned_connection = true;
+    if (worker->child) {
+        atomic_store(&worker->child->slot->lost_connection, 1);
+        jobq__child_recycle(worker, "a database connection is no longer usable");
+    } else {
+        jobq__inline_abandon_connection(worker);
+    }
+}
+
+/* Undoes a job's changes to Unix signal handlers, timers and the signal mask. */
+void jobq_worker_reset_signals(jobq_worker *worker)
+{
+    if (!runs_handlers(worker))
+        return;
+    jobq__signals_reset_timers_and_mask();
+    jobq__signals_reset_handlers(/* all */ true);
+}
+
+/* Lets the running job of an inline worker continue without a timeout. */
+void jobq_worker_remove_timeout(jobq_worker *worker)
+{
+    if (!worker->inline_state || !worker->inline_state->current || jobq__worker_is_forked(worker))
+        return;
+    worker->job.policy.timeout_ms = 0;
+    jobq_job_reset_timeout(&worker->job);
+}
+
+/* Called when a fatal error is about to end this process. `text` becomes the job's error. */
+void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
+{
+    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n)); /* hides secrets */
+
+    if (jobq__worker_is_forked(worker))
+        return;
+    if (worker->role == JOBQ_ROLE_CHILD)
+        jobq__child_recycle_with_error(worker, masked.p, masked.n);
+    else if (worker->inline_state)
+        jobq__inline_fatal(worker, masked.p, masked.n);
+}
+
+/* ---- callable from any process of the worker ------------------------------------------------- */
+
+/* Makes the worker stop after its running jobs. `reason` is a JOBQ__STOP_* value. */
+static void request_stop(jobq_worker *worker, uint32_t reason)
+{
+    const jobq__shared *shared = &worker->shared;
+
+    if (!shared->control_block)
+        return;
+    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
+    if (worker->inline_state && !jobq__worker_is_forked(worker))
+        jobq__inline_stop(worker);
+    jobq__wake_dispatcher(shared);
+    jobq__wake_master(shared);
+}
+
+void jobq_worker_stop(jobq_worker *worker)
+{
+    request_stop(worker, JOBQ__STOP_SIGNAL);
+}
+
+void jobq_worker_restart(jobq_worker *worker)
+{
+    request_stop(worker, JOBQ__STOP_RESTART);
+}
+
+void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
+{
+    if (worker->shared.control_block)
+        jobq__control_block_set_exit_code(worker->shared.control_block, exit_code);
+    jobq_worker_stop(worker);
+}
+
+void jobq_worker_wake(jobq_worker *worker)
+{
+    if (worker->role == JOBQ_ROLE_INLINE && !jobq__worker_is_forked(worker))
+        jobq__signals_wake();
+}
+
+bool jobq_worker_ready(const jobq_worker *worker)
+{
+    return worker->shared.control_block && atomic_load(&worker->shared.control_block->ready);
+}
+
+const char *jobq_worker_id(const jobq_worker *worker)
+{
+    return worker->id;
+}
+
+/* Returns the sum of counter i over this run, earlier runs and the queue handle, which counts
+ * pushes. LAST_AGE instead comes from the latest run that received a job. */
+int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **name_out)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+
+    if (name_out)
+        *name_out = i < JOBQ__COUNTERS ? jobq__counter_names[i] : NULL;
+    if (i >= JOBQ__COUNTERS)
+        return 0;
+    if (i == JOBQ__COUNT_LAST_AGE && control_block &&
+        atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
+        return atomic_load(&control_block->counters[i]);
+    if (i == JOBQ__COUNT_LAST_AGE && worker->previous_counters[JOBQ__COUNT_RECEIVED])
+        return worker->previous_counters[i];
+    return worker->queue->counters[i] + worker->previous_counters[i] +
+           (control_block ? atomic_load(&control_block->counters[i]) : 0);
+}
+
+const char *jobq_worker_stop_reason(const jobq_worker *worker)
+{
+    return worker->stop_message;
+}
+
+int jobq_worker_stop_signal(const jobq_worker *worker)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+
+    return control_block ? (int)atomic_load(&control_block->stop_signal) : 0;
+}
+
+/* Whether a rolling restart has started a new worker that has taken over from this one. */
+bool jobq_worker_is_replaced(const jobq_worker *worker)
+{
+    return worker->shared.control_block &&
+           atomic_load(&worker->shared.control_block->handover_begun);
+}
+
+const char *jobq_worker_name(const jobq_worker *worker)
+{
+    return worker->run_conf ? worker->run_conf->s.name : NULL;
+}
+
+int64_t jobq_worker_jobs_run(const jobq_worker *worker)
+{
+    return worker->shared.control_block ? atomic_load(&worker->shared.control_block->jobs_run) : 0;
+}

@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Determines and checks a worker's options and queues before it starts. A worker can be started
+ * repeatedly, and each "run" may override its options. The result is worker->run_conf, whose values
+ * are in its member `s`.
+ *
+ * With the option processes = 0, handlers run "inline", in the calling process. Otherwise that
+ * process becomes the master of child processes. A `single_job` run (jobq_worker_start_one) handles
+ * one job inline.
+ */
+#include "worker/prepare.h"
+
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork.h"
+#include "util/platform.h"
+#include "worker/common/options.h"
+#include "worker/common/readiness.h"
+#include "worker/inline/inline.h"
+#include "worker/pools/pools.h"
+#include <jobqueue/sys/binding.h>
+#include <string.h>
+
+int jobq__worker_check_scope(const jobq_conf *conf, int scope, const char *operation)
+{
+    if (conf && conf->scope != scope)
+        return jobq__error_set(JOBQ_EINVAL, "%s: the options have the wrong scope", operation);
+    return 0;
+}
+
+void jobq__worker_free_queues(jobq_worker *worker)
+{
+    for (size_t i = 0; i < worker->queue_count; i++)
+        jobq__free(worker->queues[i]);
+    jobq__free(worker->queues);
+    worker->queues = NULL;
+    worker->queue_count = 0;
+}
+
+static int add_queue(jobq_worker *worker, const char *name)
+{
+    const int rc = jobq__check_queue(name, strlen(name));
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < worker->queue_count; i++)
+        if (strcmp(worker->queues[i], name) == 0)
+            return 0; /* a duplicate keeps its first position */
+    worker->queues[worker->queue_count] = jobq__strdup(name);
+    return worker->queues[worker->queue_count++] ? 0 : jobq__error_nomem();
+}
+
+static int set_queues(jobq_worker *worker, const char *const *queues, size_t count)
+{
+    const char *const default_queue = jobq_queue_default(worker->queue);
+    int rc = 0;
+
+    jobq__worker_free_queues(worker);
+    worker->queues_given = count > 0;
+    if (!count) {
+        queues = &default_queue;
+        count = 1;
+    }
+    worker->queues = jobq__zalloc(count * sizeof(*worker->queues));
+    if (!worker->queues)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count && rc >= 0; i++)
+        rc = add_queue(worker, queues[i]);
+    return rc;
+}
+
+/* Adjusts the options that depend on how this process was launched. */
+static void adjust_to_launch(jobq_conf *conf)
+{
+    /* `preload` means that children inherit the loaded application by fork. A spawned child was
+     * started by exec instead, and has loaded the application itself. */
+    if (jobq_worker_is_spawned())
+        conf->s.preload = false;
+    else if (conf->is_work_command && !jobq__conf_is_set(conf, preload))
+        conf->s.preload = JOBQ__PRELOAD_AUTO;
+    /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
+     * stop it, because it is what a closed terminal sends. */
+    if (jobq__pools_is_reload_mode())
+        conf->s.rolling_restart = false;
+}
+
+static void inherit_connection_options(jobq_conf *conf, const jobq_conf *connection)
+{
+    if (!jobq__conf_is_set(conf, max_crashes))
+        conf->s.max_crashes = connection->s.max_crashes;
+    if (!jobq__conf_is_set(conf, keep_done_ms))
+        conf->s.keep_done_ms = connection->s.keep_done_ms;
+    if (!jobq__conf_is_set(conf, keep_dead_ms))
+        conf->s.keep_dead_ms = connection->s.keep_dead_ms;
+    if (!jobq__conf_is_set(conf, job_log))
+        conf->s.job_log = connection->s.job_log;
+}
+
+/* Builds the options of this run from `overrides`, the worker's options and, for a few defaults,
+ * the connection's. */
+static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
+{
+    jobq_conf_free(worker->run_conf);
+    worker->run_conf = jobq__conf_copy(worker->conf);
+    if (!worker->run_conf)
+        return jobq__error_nomem();
+    if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
+        return jobq__error_code();
+    adjust_to_launch(worker->run_conf);
+    inherit_connection_options(worker->run_conf, worker->queue->conf);
+    return 0;
+}
+
+static int check_max_memory(const jobq_conf *conf)
+{
+    const bool can_enforce = conf->s.processes != 0 && JOBQ__LINUX;
+    char option[64];
+
+    if (conf->s.max_memory_mb && !can_enforce)
+        return jobq__error_invalid(
+            "max_memory", "%s needs child processes and Linux",
+            jobq__conf_format_merged_name(conf, "max_memory", option, sizeof(option)));
+    return 0;
+}
+
+/* Selects inline mode (processes = 0) for the `memory:` store, which other processes cannot see.
+ * Fails if the user has explicitly asked for child processes on that store. */
+static int choose_mode(jobq_worker *worker, bool single_job)
+{
+    jobq__settings *settings = &worker->run_conf->s;
+    char option[64];
+
+    if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
+        return 0;
+
+    /* A test may run one job from one queue with the application's production worker, which has,
+     * say, 8 processes and weights for 3 queues. Ignore those options instead of failing. */
+    if (single_job) {
+        settings->processes = settings->max_processes = 0;
+        if (settings->weights.count != worker->queue_count)
+            settings->weights.count = 0;
+    }
+    if (settings->processes && jobq__conf_is_set(worker->run_conf, processes))
+        return jobq__error_invalid(
+            "processes", "%s must be 0 with \"%s\", because that store exists only in this process",
+            jobq__conf_format_name(worker->run_conf, "processes", option, sizeof(option)),
+            jobq_queue_dsn(worker->queue));
+    settings->processes = 0;
+    return 0;
+}
+
+/* Generates a new id if the application has forked, so that two workers never share one. */
+static void renew_identity(jobq_worker *worker)
+{
+    if (!jobq__worker_is_forked(worker))
+        return;
+    worker->fork_generation = jobq__fork_generation();
+    jobq__id_new_worker(worker->id);
+}
+
+/* Adds the last run's counters to previous_counters, before its shared memory is freed. LAST_AGE,
+ * the age of the last received job, is not a sum. It is replaced if that run received a job. */
+static void accumulate_counters(jobq_worker *worker)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+
+    for (size_t i = 0; control_block && i < JOBQ__COUNTERS; i++)
+        if (i != JOBQ__COUNT_LAST_AGE)
+            worker->previous_counters[i] += atomic_load(&control_block->counters[i]);
+        else if (atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
+            worker->previous_counters[i] = atomic_load(&control_block->counters[i]);
+}
+
+/* A worker can be started again after it has stopped. This clears what the last run has left. */
+static void reset_run_state(jobq_worker *worker)
+{
+    renew_identity(worker);
+    accumulate_counters(worker);
+    jobq__shared_free(&worker->shared);
+    worker->stop_message[0] = '\0';
+    /* Keep only whether the application listens to the events "looping" and "idle". */
+    worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
+                                .wants_idle = worker->loop.wants_idle};
+    worker->started_mono_ms = jobq__clock_mono_ms();
+}
+
+/* Sets and checks the options and queues of a new run, without starting any process. */
+int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
+                         const jobq_conf *overrides, bool single_job)
+{
+    int rc;
+
+    if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
+        return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
+    if (worker->interrupted) /* a job was cut short, so this process must run no other */
+        return jobq__inline_restart_error(worker);
+    rc = jobq__worker_check_scope(overrides, JOBQ_SCOPE_WORKER, "run");
+    if (rc >= 0)
+        rc = set_run_conf(worker, overrides);
+    if (rc >= 0)
+        rc = set_queues(worker, queues, count);
+    if (rc >= 0 && !single_job)
+        rc = check_max_memory(worker->run_conf);
+    if (rc >= 0)
+        rc = choose_mode(worker, single_job);
+    if (rc >= 0)
+        rc = jobq__worker_check_options(worker->run_conf, worker->queue_count);
+    if (rc < 0)
+        return rc;
+
+    /* An `output` option for this run takes precedence over the worker's own log destination. */
+    worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
+    reset_run_state(worker);
+    /* Prepare the file for readiness probes. For a spawned child, its master has done so. */
+    return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker);
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Starts a worker and hands its jobs and events to the caller, who calls jobq_worker_start, then
+ * jobq_worker_next in a loop, and finally jobq_worker_finish (jobqueue/sys/worker.h).
+ *
+ * A worker runs in one of two modes, and worker->role says what this process is:
+ * - Inline: handlers run in the calling process (inline/inline.c).
+ * - Pool: the calling process becomes the master. It forks children, which run handlers
+ *   (child/child.c), and a dispatcher, which fetches jobs.
+ *
+ * One level higher, a supervisor process may run several workers, as Laravel Horizon does. It knows
+ * each as a "named pool". A worker reports to its supervisor over a socket, the "channel".
+ */
+#include "util/error.h"
+#include "worker/child/child.h"
+#include "worker/common/signals.h"
+#include "worker/inline/inline.h"
+#include "worker/master/master.h"
+#include "worker/pools/channel.h"
+#include "worker/pools/pools.h"
+#include "worker/prepare.h"
+#include <jobqueue/sys/binding.h>
+#include <jobqueue/sys/pools.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Rejects inline mode for one of a supervisor's named pools, and with rolling_restart. While its
+ * job runs, an inline worker can neither report to a supervisor nor act on a restart request. */
+static int check_inline(const jobq_conf *conf)
+{
+    char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
+    const char *pool_name = jobq__channel_open(); /* NULL without a supervisor */
+
+    /* A supervisor of a single worker, as with `work --reload`, calls it JOBQ__UNNAMED_POOL. */
+    if (pool_name && strcmp(pool_name, JOBQ__UNNAMED_POOL) != 0)
+        return jobq__error_invalid(
+            "processes", "%s must be at least 1 in a pool, on a store other than memory",
+            jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
+    if (!conf->s.rolling_restart)
+        return 0;
+    return jobq__error_invalid(
+        "rolling_restart", "%s needs a pool: %s must be at least 1, on a store other than memory",
+        jobq__conf_format_merged_name(conf, "rolling_restart", rolling, sizeof(rolling)),
+        jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
+}
+
+/* Starts the worker and returns this process's JOBQ_ROLE_*, or an error code. Like fork,
+ * jobq__master_run returns in each child. In the master, it returns once the pool has exited. */
+static int start_role(jobq_worker *worker, int *code_out)
+{
+    const bool is_supervised = jobq__channel_open() != NULL;
+    const int rc = is_supervised ? jobq__channel_join(worker) : 0;
+
+    if (rc < 0)
+        return rc;
+    if (worker->run_conf->s.processes == 0)
+        return jobq__inline_begin(worker, /* single_job */ false);
+    return jobq_worker_is_spawned() ? jobq__child_join(worker) : jobq__master_run(worker, code_out);
+}
+
+int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
+                      const jobq_conf *overrides, int *code_out)
+{
+    bool has_children;
+    int rc, role;
+
+    jobq__error_clear();
+    rc = jobq__worker_prepare(worker, queues, count, overrides, /* single_job */ false);
+    if (rc < 0)
+        return rc;
+    has_children = worker->run_conf->s.processes > 0;
+    if (!has_children)
+        rc = check_inline(worker->run_conf);
+    if (rc < 0)
+        return rc;
+
+    /* With rolling_restart, this process becomes a supervisor and runs the worker as a subprocess.
+     * The call then returns JOBQ_POOLS_ENDED, once that worker has stopped for good. */
+    rc = jobq__pools_supervise_if_rolling(worker, code_out);
+    if (rc < 0)
+        return rc;
+    if (rc == JOBQ_POOLS_ENDED)
+        return JOBQ_ROLE_MASTER;
+
+    rc = jobq__signals_install(has_children);
+    if (rc < 0)
+        return rc;
+    role = start_role(worker, code_out);
+    if (role == JOBQ_ROLE_MASTER) {
+        worker->role = JOBQ_ROLE_MASTER;
+        jobq__channel_leave(worker);
+    }
+    if (role < 0 || role == JOBQ_ROLE_MASTER)
+        jobq__signals_restore();
+    return role;
+}
+
+static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
+{
+    jobq__error_clear();
+    if (worker->role == JOBQ_ROLE_CHILD)
+        return jobq__child_next(worker, wait, job_out, event_out);
+    if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
+        return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
+    if (jobq__worker_is_forked(worker))
+        return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
+    return jobq__inline_next(worker, job_out, event_out);
+}
+
+int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
+{
+    return next_step(worker, /* wait */ true, job_out, event_out);
+}
+
+int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
+{
+    return next_step(worker, /* wait */ false, job_out, event_out);
+}
+
+int jobq_worker_fd(const jobq_worker *worker)
+{
+    return worker->role == JOBQ_ROLE_CHILD ? jobq__child_fd(worker) : -1;
+}
+
+int jobq_worker_finish(jobq_worker *worker)
+{
+    int code;
+
+    jobq__error_clear();
+    if (worker->role == JOBQ_ROLE_CHILD)
+        jobq__child_finish(worker); /* does not return */
+    if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
+        return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
+    if (jobq__worker_is_forked(worker))
+        _exit(0); /* forked by a handler; the worker belongs to the parent */
+    code = jobq__inline_finish(worker);
+    jobq__channel_leave(worker);
+    jobq__signals_restore();
+    return code;
+}
