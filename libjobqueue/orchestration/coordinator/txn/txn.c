@@ -5,12 +5,13 @@
  *
  * 1. Take the queue's "claim", a lock with a random token and an expiry time.
  * 2. Read and write keys. Callers prefetch the keys that they will need, and the first
- *    jobq__txn_get reads them all in one round trip. Values are cached, and writes stay in memory.
- * 3. Commit: one atomic store call applies the writes and releases the claim. It fails if another
- *    process has taken the claim since.
+ *    jobq__txn_get reads them all in one round trip. Values are cached, and writes stay in
+ *    memory.
+ * 3. Commit: one atomic store call applies the writes and releases the claim. It fails if
+ *    another process has taken the claim since.
  *
- * jobq__txn_run wraps these stages around a callback, and repeats them after a conflict. txn.h has
- * an example and documents each function.
+ * txn.h has an example and documents each function. run.c repeats a transaction after a
+ * conflict.
  *
  * A slice with a NULL pointer is "absent", and stands for a key that does not exist. The first
  * error is kept in txn->error, and later reads and the commit then do nothing.
@@ -19,9 +20,7 @@
 
 #include <string.h>
 
-#include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
 #include "util/hash.h"
 #include "util/rng.h"
 
@@ -29,16 +28,6 @@ enum {
     BUCKET_COUNT = 1024,
     READ_BYTES = 4 << 20,  /* per range of keys, and for the queue's event log */
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
-};
-
-/* The timing of jobq__txn_run. */
-enum {
-    RUN_CLAIM_MS = 1000, /* when its claim expires */
-    /* How long it waits for the claim before taking it by force. Busy workers could otherwise keep
-     * the claim among themselves. */
-    RUN_WAIT_MS = 100,
-    RUN_TIMEOUT_MS = 10000, /* when it gives up */
-    RUN_MAX_PAUSE_MS = 16   /* the longest sleep between two tries */
 };
 
 /* A cached key. It is in a hash table, and may be in the lists of keys to read and to write. */
@@ -341,7 +330,7 @@ void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool 
         ranges[i].count = 0;
 }
 
-/* ---- running under the claim ----------------------------------------------------------------- */
+/* ---- taking the claim ------------------------------------------------------------------------ */
 
 /* Takes the claim and reads the prefetched keys, in one round trip. Returns 1 on success, 0 if
  * another process has the claim, or an error code.
@@ -360,103 +349,6 @@ int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
     txn->flags = txn->stored_flags = read->flags;
     txn->wake_at_ms = txn->stored_wake_at_ms = read->wake_at_ms;
     return 1;
-}
-
-/* Releases the claim of a failed transaction with an empty commit. Every commit stores the queue's
- * flags and wake time, so this one passes the values that were read with the claim. */
-static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
-{
-    jobq_kv_commit release = {.queue = txn->queue,
-                              .claim = read->claim,
-                              .flags = read->flags,
-                              .wake_at_ms = read->wake_at_ms,
-                              .replicas = JOBQ_REPLICAS_NO_WAIT};
-    struct jobq_error cause;
-
-    jobq__error_save(&cause);
-    jobq__store_kv_commit(txn->store, &release); /* if this fails, the claim expires */
-    jobq__error_restore(&cause);
-}
-
-/* Commits, or releases the claim if the changes cannot be applied. `claim_read` is the read that
- * took the claim. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST, which here stands for any
- * conflict after which the transaction should be repeated. */
-static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
-{
-    bool may_have_failed_condition;
-    int rc;
-
-    if (txn->error) {
-        release_claim(txn, claim_read);
-        rc = txn->error;
-    } else {
-        rc = jobq__txn_commit(txn);
-    }
-
-    /* The commit has met a locked database row, and was told not to wait for it. */
-    if (rc == JOBQ_EBUSY && txn->commit.no_wait) {
-        jobq__error_clear();
-        rc = JOBQ_COMMIT_CLAIM_LOST;
-    }
-
-    /* A commit can have the condition that one key still has an `expected` value. If that key is
-     * locked or has changed, the result is CLAIM_LOST although this process still has the claim.
-     * The claim also remains if the commit was rejected because the queue is full. */
-    may_have_failed_condition = rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p;
-    if (may_have_failed_condition || txn->commit.result == JOBQ_EFULL)
-        release_claim(txn, claim_read);
-    return rc;
-}
-
-/* Takes the claim, calls `change` and commits. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST
- * for any conflict with another process, after which the caller should try again. */
-static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void *),
-                    void *user_data)
-{
-    jobq_kv_read read = {.claim_ms = RUN_CLAIM_MS, .force = force};
-    const int claimed = jobq__txn_try_claim(txn, &read);
-    const int64_t old_wake_at_ms = txn->wake_at_ms;
-
-    if (claimed <= 0)
-        return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
-    change(txn, user_data);
-
-    /* Suppose that `change` has added a schedule that is due in a minute. An idle worker may not
-     * notice that wake_at_ms has changed to that future time. Setting it to now wakes a worker,
-     * which then computes the real time from the stored timers. */
-    if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
-        txn->wake_at_ms = txn->now_ms;
-    return commit_or_release(txn, &read);
-}
-
-int jobq__txn_run(jobq__store *store, jobq_slice queue,
-                  void (*change)(jobq__txn *txn, void *user_data), void *user_data)
-{
-    const int64_t started_ms = jobq__clock_mono_ms();
-    int64_t force_at_ms = started_ms + RUN_WAIT_MS;
-
-    for (int64_t now_ms = started_ms; now_ms - started_ms < RUN_TIMEOUT_MS;
-         now_ms = jobq__clock_mono_ms()) {
-        const bool force = now_ms >= force_at_ms;
-        jobq__txn txn;
-        int rc;
-
-        jobq__txn_init(&txn, store, queue);
-        rc = run_once(&txn, force, change, user_data);
-        jobq__txn_free(&txn);
-        if (rc != JOBQ_COMMIT_CLAIM_LOST)
-            return rc;
-        /* Two slow callers could take the claim from each other forever. Each therefore doubles its
-         * total wait before it uses force again. */
-        if (force)
-            force_at_ms = now_ms + (now_ms - started_ms);
-        jobq__fd_wait(/* only sleep */ -1, 1 + (int64_t)(jobq__rng_u64() % RUN_MAX_PAUSE_MS));
-    }
-
-    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
-                                  "cannot update queue \"%.*s\": other processes kept it locked "
-                                  "for %d seconds",
-                                  (int)queue.n, (const char *)queue.p, RUN_TIMEOUT_MS / 1000);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
