@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The events that change a flow (a chain, batch or graph of jobs, its "members").
+ *
+ * A flow's state is stored in one queue, its "home", but its members may run in several. A
+ * transaction can change only one queue, so queues send each other events. When a member in
+ * "mail" is done, an event tells the home queue, which may send a PUSH event with the next
+ * member to "reports".
+ */
+#ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_EVENT_H
+#define JOBQ_ORCHESTRATION_FLOWS_FORMAT_EVENT_H
+
+#include "orchestration/flows/format/ids.h"
+
+/* All types share the fields of jobq__flow_event, and each gives them its own meaning.
+ *
+ * The types below 16 are not listed here. They are the values of jobq_job_event, such as "done" and
+ * "dead", and tell the home queue what has happened to a member:
+ *
+ *     index, job_id, key   the member's index, job id and label
+ *     count                for a dead job, the code of the reason
+ *     data                 for a done job, its result; otherwise the job's queue */
+enum {
+    /* For the home queue. These must come before PUSH, because the code compares types. */
+
+    /* The producer has stored one part of a large flow. `index` is the number of members so far,
+     * `count` is how many the chunk has enqueued, and `data` lists the members' queues. */
+    JOBQ__FLOW_EVENT_CHUNK = 16,
+    /* Like CHUNK, for the last chunk. */
+    JOBQ__FLOW_EVENT_SEAL,
+    /* The producer has given up before the last chunk. */
+    JOBQ__FLOW_EVENT_ABANDON,
+    /* Cancels the flow. `count` is 1 if running members must be interrupted. */
+    JOBQ__FLOW_EVENT_CANCEL,
+    /* Like CANCEL, but sent for a job that no longer waits for these child jobs. `index` is the
+     * flow's `generation` (summary.h) that it refers to. */
+    JOBQ__FLOW_EVENT_WITHDRAW,
+    /* Adds the encoded job in `data` as a member. */
+    JOBQ__FLOW_EVENT_ADD,
+
+    /* For a member's queue: */
+
+    /* Enqueues the encoded job in `data`. */
+    JOBQ__FLOW_EVENT_PUSH,
+    /* Has the queue's pending events processed, in case it has no worker that would do so. */
+    JOBQ__FLOW_EVENT_POLL,
+    /* Cancels the flow's jobs in the queue. cancel_members.c defines `data`. */
+    JOBQ__FLOW_EVENT_CANCEL_MEMBERS
+};
+
+typedef struct {
+    uint8_t type;
+    jobq_slice to; /* the queue that must handle the event; other queues forward it */
+    jobq_slice flow;
+    /* The arguments, which are described with each type above: */
+    int64_t index, count;
+    jobq_slice job_id, key;
+    jobq_slice data;
+} jobq__flow_event;
+
+void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
+void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
+/* Appends one event to the event log of the queue `event->to`. Returns 0 or an error code. */
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
+
+#endif

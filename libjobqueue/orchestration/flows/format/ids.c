@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Generates the id of a flow (a chain, batch or graph of jobs, its "members"), and the job ids
+ * of its members. The parameter `flow` is a flow's id, and `home` is the queue that stores the
+ * flow.
+ *
+ * Ids are derived from each other, so that no lookup table is needed. A flow's id is a prefix
+ * and a UUID, and a member's job id is a variation of that UUID:
+ *
+ *     flow:     prefix | time and random digits | tag of the home queue     | number
+ *     member:            the same digits        | tag of the member's queue | number + 1 + index
+ *
+ * A tag is a hash of a queue's name, and the number has 32 bits. The 1 keeps the first member's
+ * id from ending like that of the flow.
+ */
+#include "orchestration/flows/format/ids.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/job/id.h"
+#include "driver/queue_tag.h"
+#include "util/str.h"
+
+enum { NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };
+
+static uint32_t number_of(const char *uuid)
+{
+    uint32_t number = 0;
+
+    for (int i = NUMBER_OFFSET; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        number = number << 4 | ((uint32_t)jobq__hex_digit(uuid[i]) & 15);
+    return number;
+}
+
+void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
+{
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
+    jobq__id_new_job(out + JOBQ__FLOW_PREFIX_LENGTH);
+    jobq__queue_tag(home, out + JOBQ__FLOW_PREFIX_LENGTH + JOBQ__TAG_OFFSET);
+}
+
+int64_t jobq__flow_id_time_ms(jobq_slice flow)
+{
+    int64_t ms = 0;
+
+    /* The first 12 hexadecimal digits of the UUID are the Unix time in milliseconds. */
+    for (size_t i = 0; i < sizeof("00000000-0000") - 1; i++)
+        if (jobq__flow_uuid(flow)[i] != '-')
+            ms = ms << 4 | ((uint32_t)jobq__hex_digit(jobq__flow_uuid(flow)[i]) & 15);
+    return ms;
+}
+
+/* Whether `queue` may be the flow's home. Two queues can have the same tag. */
+bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
+{
+    return jobq__id_has_queue_tag(jobq__slice(jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH),
+                                  queue);
+}
+
+void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
+                     char out[JOBQ__MEMBER_ID_SIZE])
+{
+    memcpy(out, jobq__flow_uuid(flow), JOBQ__TAG_OFFSET);
+    jobq__queue_tag(queue, out + JOBQ__TAG_OFFSET);
+    snprintf(out + NUMBER_OFFSET, JOBQ__MEMBER_ID_SIZE - NUMBER_OFFSET, "%08" PRIx32,
+             number_of(jobq__flow_uuid(flow)) + 1 + (uint32_t)index);
+}
+
+/* Recovers a member's index from its job id. Returns -1 if the ids do not belong together. */
+int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
+{
+    if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
+        memcmp(job_id.p, jobq__flow_uuid(flow), JOBQ__TAG_OFFSET) != 0)
+        return -1;
+    return (uint32_t)(number_of(job_id.p) - number_of(jobq__flow_uuid(flow)) - 1);
+}
+
+/* Returns the label of a member that the application has not named: "7" for the original member 7,
+ * or "#0" for the first added member. */
+jobq_slice jobq__member_default_label(jobq__txn *txn, int64_t index)
+{
+    if (index < JOBQ__FIRST_ADDED_INDEX)
+        jobq__buf_addf(jobq__txn_encoder(txn), "%" PRId64, index);
+    else
+        jobq__buf_addf(jobq__txn_encoder(txn), "#%" PRId64, index - JOBQ__FIRST_ADDED_INDEX);
+    return jobq__txn_encoded(txn);
+}

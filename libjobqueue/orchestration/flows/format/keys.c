@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the keys under which a flow (a chain, batch or graph of jobs, its "members") is stored.
+ * The first byte of a key, JOBQ__KEY_*, says what kind of record it has:
+ *
+ *     FLOW, inverted UUID                the "summary": the flow's state and counters
+ *     DAMAGED_FLOW, id                   a marker
+ *     UNFINISHED_FLOW, id                a marker
+ *     FLOW_DATA, UUID, kind [, member]   all other records; keys.h lists the kinds
+ *
+ * `flow` is the flow's id, which consists of a prefix and the UUID. The transaction `txn` owns
+ * the returned keys. jobq__txn_encoder empties its scratch buffer, and jobq__txn_encoded copies
+ * it.
+ */
+#include "orchestration/flows/format/keys.h"
+
+#include <string.h>
+
+#include "driver/queue_tag.h"
+
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
+{
+    unsigned char inverted[JOBQ__TAGGED_ID_LENGTH];
+
+    /* Keys can only be listed in ascending order. Inverting the UUID puts the newest flow first. */
+    for (size_t i = 0; i < sizeof(inverted); i++)
+        inverted[i] = (unsigned char)~jobq__flow_uuid(flow)[i];
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW, jobq__slice(inverted, sizeof(inverted)));
+}
+
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
+{
+    if (key.n != 1 + JOBQ__TAGGED_ID_LENGTH)
+        return false;
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
+    for (size_t i = 0; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        out[JOBQ__FLOW_PREFIX_LENGTH + i] = (char)~((const unsigned char *)key.p)[1 + i];
+    out[JOBQ_FLOW_ID_SIZE - 1] = '\0';
+    return strspn(out + JOBQ__FLOW_PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
+}
+
+/* The next two keys mark a flow that has a damaged record, and one that has not finished. They let
+ * `jobqueue doctor` find problems without reading every flow. */
+jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
+}
+
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_UNFINISHED_FLOW, flow);
+}
+
+/* The remaining keys, the "data keys", all start with this prefix, so that they form one range. */
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,
+                         jobq__slice(jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH));
+}
+
+static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_FLOW_DATA);
+    jobq__buf_add(key, jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH);
+    jobq__buf_addc(key, kind);
+    return key;
+}
+
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, JOBQ__DATA_NODE), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, JOBQ__DATA_UNMET_DEPENDENCIES), index);
+    return jobq__txn_encoded(txn);
+}
+
+/* With a NULL `job_id`, returns the prefix for listing all of the flow's dead jobs. */
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
+{
+    jobq__buf *key = begin_data_key(txn, flow, JOBQ__DATA_DEAD_JOB);
+
+    if (job_id.p)
+        jobq__buf_add(key, job_id.p, job_id.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, JOBQ__DATA_CHILD_FAILURE), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow)
+{
+    begin_data_key(txn, flow, JOBQ__DATA_PARENT);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow)
+{
+    begin_data_key(txn, flow, JOBQ__DATA_FIRST_FAILURE);
+    return jobq__txn_encoded(txn);
+}
+
+/* Results are stored by label. If `custom_label` is NULL, the default label of `index` is used. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
+                                   int64_t index)
+{
+    const jobq_slice label = custom_label.p ? custom_label : jobq__member_default_label(txn, index);
+
+    jobq__buf_add(begin_data_key(txn, flow, JOBQ__DATA_RESULT), label.p, label.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, JOBQ__DATA_OUTLINE), index / JOBQ__OUTLINE_PAGE);
+    return jobq__txn_encoded(txn);
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The keys under which a flow (a chain, batch or graph of jobs, its "members") is stored. Its
+ * main record, with its state and counters, is the "summary".
+ *
+ * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
+ * These functions only build keys, in the transaction's memory. A slice is "absent" if its
+ * pointer is NULL.
+ */
+#ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_KEYS_H
+#define JOBQ_ORCHESTRATION_FLOWS_FORMAT_KEYS_H
+
+#include "orchestration/flows/format/ids.h"
+
+/* The key of the summary. These keys sort from the newest flow to the oldest. */
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
+/* The inverse. Returns false if no flow has that key. */
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
+/* The key whose value tells `jobqueue doctor` which record of the flow is damaged. An absent `flow`
+ * gives the common prefix of these keys. */
+jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
+
+/* A marker that exists while the flow is unfinished or unreadable, so that `doctor` need not
+ * read all summaries. These keys sort from the oldest flow to the newest. */
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
+
+/* All other keys of a flow start with this prefix. */
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
+
+/* One of these bytes follows the prefix. If the record is about one member, that
+ * member's index, id or label comes last. */
+enum {
+    JOBQ__DATA_NODE = 'n', /* a job that waits for other members (node.h) */
+    JOBQ__DATA_UNMET_DEPENDENCIES = 'u',
+    JOBQ__DATA_DEAD_JOB = 'd',      /* exists while a member is dead */
+    JOBQ__DATA_CHILD_FAILURE = 'e', /* a member's error, if a parent job waits for the flow */
+    JOBQ__DATA_PARENT = 'p',        /* that parent's name, tags and arguments */
+    JOBQ__DATA_FIRST_FAILURE = 'f', /* the name, tags and arguments of the first failed member */
+    JOBQ__DATA_RESULT = 'r',
+    JOBQ__DATA_OUTLINE = 'o' /* the list of members, for display */
+};
+
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* A marker that exists while a job is dead (has failed for good or was cancelled). Its value is "c"
+ * if the summary counts the job in `cancelled`, and otherwise empty. An absent `job_id` gives the
+ * common prefix of these keys. */
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
+/* The key of a failed member's error, which is kept if a job waits for the flow as its parent. */
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+
+/* The key of the number of members for which the member `index` still waits. */
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+
+/* The key of a member's result. If `custom_label` is absent, the default for `index` is used. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
+                                   int64_t index);
+
+/* The keys of two job descriptions that are kept for erasing a person's data (job_copy.h). */
+jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
+jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow);
+
+/* The list of members is stored in pages. This returns the key of the page for the member
+ * `index`. */
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+enum { JOBQ__OUTLINE_PAGE = 64 }; /* members per page */
+
+#endif

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stores the dependencies between the jobs ("members") of a flow, such as a chain or graph.
+ *
+ * A member's "node" holds its job (`push`) until that can be enqueued, and lists the members
+ * that wait for it (`dependents`). In the chain A, B, C, the node of B has B's job and the
+ * dependent C. When B is done, C has one "unmet" dependency fewer. Callbacks such as `catch`
+ * wait in nodes too.
+ *
+ * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
+ * jobq__txn_sealed returns what was written to jobq__txn_encoder, with a checksum that
+ * jobq__record_open verifies.
+ */
+#include "orchestration/flows/format/node.h"
+
+jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    const jobq_slice value = jobq__txn_get(txn, jobq__member_node_key(txn, flow, index));
+    jobq__decoder in = jobq__record_open(value);
+    jobq__node node = {0};
+
+    node.dependents = jobq__decode_bytes(&in);
+    node.push = jobq__decode_rest(&in);
+    if (value.p && (in.failed || node.dependents.n % JOBQ__DEPENDENT_SIZE != 0))
+        return (jobq__node){.is_damaged = true};
+    return node;
+}
+
+void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node)
+{
+    const jobq_slice key = jobq__member_node_key(txn, flow, index);
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    if (node.dependents.n == 0 && node.push.n == 0) {
+        jobq__txn_delete(txn, key);
+        return;
+    }
+    jobq__encode_bytes(value, node.dependents);
+    if (node.push.n > 0)
+        jobq__buf_add(value, node.push.p, node.push.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+/* `bytes` is the size of the dependent's own node, so that a reader can limit how much it loads. */
+void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent)
+{
+    jobq__encode_int(out, dependent.index);
+    jobq__encode_int(out, dependent.bytes);
+}
+
+jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
+{
+    const char *entry = (const char *)dependents.p + i * JOBQ__DEPENDENT_SIZE;
+    jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__DEPENDENT_SIZE));
+    jobq__dependent dependent;
+
+    dependent.index = jobq__decode_int_in(&in, 0, JOBQ__MAX_MEMBERS - 1);
+    dependent.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
+    return dependent;
+}
+
+/* Returns how many other members this one still waits for. That is usually 1, as in a chain, so a
+ * missing record stands for 1. Returns 0, which is never stored, if the record is unreadable. */
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__member_unmet_key(txn, flow, index)));
+    const int64_t count = jobq__decode_int_in(&in, 1, JOBQ__MAX_MEMBERS);
+    const jobq__record_state state = jobq__record_close(&in);
+
+    if (state == JOBQ__RECORD_ABSENT)
+        return 1;
+    return state == JOBQ__RECORD_READABLE ? count : 0;
+}
+
+/* A count of 0 deletes the record. */
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
+{
+    const jobq_slice key = jobq__member_unmet_key(txn, flow, index);
+
+    jobq__encode_int(jobq__txn_encoder(txn), count);
+    jobq__txn_put(txn, key, count > 0 ? jobq__txn_sealed(txn) : jobq__slice(NULL, 0));
+}
