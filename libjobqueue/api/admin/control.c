@@ -20,7 +20,7 @@
 #include "core/queue.h"
 #include "orchestration/cancel.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/parent.h"
+#include "orchestration/flows/withdraw.h"
 #include "util/error.h"
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */

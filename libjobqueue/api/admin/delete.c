@@ -22,7 +22,7 @@
 #include "core/activity.h"
 #include "driver/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/parent.h"
+#include "orchestration/flows/withdraw.h"
 #include "orchestration/steps/undos.h"
 #include "util/error.h"
 #include "util/str.h"

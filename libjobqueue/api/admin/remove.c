@@ -32,7 +32,7 @@
 #include "core/queue.h"
 #include "core/workers.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/parent.h"
+#include "orchestration/flows/withdraw.h"
 #include "orchestration/steps/request_undo.h"
 #include "orchestration/steps/undos.h"
 #include "util/alloc.h"

@@ -32,6 +32,7 @@
 #include "api/steps/function.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
+#include "orchestration/flows/withdraw.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/hash.h"
 

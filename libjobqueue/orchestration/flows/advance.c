@@ -31,6 +31,7 @@
 #include "orchestration/flows/failure.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/flows/tasks.h"
+#include "orchestration/flows/withdraw.h"
 #include "payload/header.h"
 #include "util/error.h"
 #include "util/str.h"

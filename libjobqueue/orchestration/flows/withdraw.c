@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels child jobs for which no one waits any more. This is called "withdrawing" their batch.
+ *
+ * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
+ * children form a batch, which identifiers call a `flow`. The batch's state and counters
+ * (`summary`) are stored in the parent's queue (`home`), and `txn` is a transaction on that
+ * queue.
+ *
+ * Code that cancels or deletes a parent withdraws its batches at once. A parent can also end in
+ * other ways, so a timer checks periodically whether it still waits.
+ *
+ * A retried parent resumes its batch and increments the batch's `generation`. A withdrawal names
+ * its generation, so that one which arrives after the retry is ignored.
+ */
+#include "orchestration/flows/withdraw.h"
+
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+
+enum { MAX_WATCH_MS = 3600 * 1000 };
+
+/* Requests the withdrawal of a batch, by sending an event to its home queue. `hard` also interrupts
+ * running children. `index` and `count` are general fields, whose meaning depends on the type. */
+int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
+                        bool hard)
+{
+    const jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_WITHDRAW,
+                                    .to = home,
+                                    .flow = flow,
+                                    .index = generation,
+                                    .count = hard};
+
+    return jobq__flow_send(store, &event);
+}
+
+/* Withdraws every batch for which a cancelled job waits, and returns whether there was one. The job
+ * has a "marker" for each among its attachments, the key-value pairs that are stored with it.
+ *
+ * Errors are ignored, because jobq__parent_watch withdraws the batches later anyway. */
+bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                              bool hard)
+{
+    jobq_batch out = {0};
+    jobq_attachments all = {
+        .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
+    /* A job that has never run has no children. */
+    const bool was_read = job->was_delivered && jobq__store_attachments(store, &all) >= 0;
+    bool has_flows = false;
+
+    for (size_t i = 0; was_read && i < all.item_count; i++) {
+        const char *flow;
+        int64_t generation;
+
+        if (jobq__step_key_parse(all.items[i].key, &flow, &generation) == JOBQ__KEY_MARKER)
+            has_flows |= jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), generation,
+                                             hard) == 0;
+    }
+    jobq__batch_free(&out);
+    jobq__error_clear();
+    return has_flows;
+}
+
+/* Sets a timer that runs jobq__parent_watch for the batch `id` in `ms` milliseconds. */
+void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
+{
+    jobq__loaded_flow flow = {.id = id};
+
+    jobq__task_defer(&(jobq__flow_updater){.txn = txn},
+                     &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
+}
+
+/* Suppose that an operator deletes a child in a queue that has no worker. No process would pass
+ * that event on to the batch. A POLL makes this process handle the queue's pending events. */
+static void poll_child_queues(jobq__flow_updater *updater, jobq_slice queues)
+{
+    jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
+
+    while (jobq__flow_next_queue(&queues, &poll.to))
+        jobq__updater_route_event(updater, &poll);
+}
+
+/* Withdraws the batch if its parent no longer waits, and schedules the next check. Returns false if
+ * the transaction has used up its time, so that the caller must try again. */
+bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
+{
+    jobq__txn *txn = updater->txn;
+    const int64_t age_ms = txn->now_ms - flow->summary.created_at_ms;
+
+    if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
+        return true; /* the parent has received the results */
+    if (!jobq__updater_has_time(updater))
+        return false;
+    if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
+        jobq__flow_withdraw(updater, flow);
+    /* Repeat a cancellation of the batch, in case someone has retried a child since. */
+    else if (jobq__flow_is_stopped(&flow->summary))
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+    jobq__error_clear();
+
+    poll_child_queues(updater, flow->summary.queues);
+    /* The interval is the age of the flow, within bounds, so that long waits cost little. */
+    jobq__parent_watch_after(txn, flow->id,
+                             jobq__min(jobq__max(age_ms, JOBQ__MIN_WATCH_MS), MAX_WATCH_MS));
+    return true;
+}
