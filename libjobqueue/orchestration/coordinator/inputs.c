@@ -23,7 +23,7 @@
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/coordinator/describe_input.h"
 #include "orchestration/coordinator/journal.h"
-#include "orchestration/flows/advance.h"
+#include "orchestration/flows/journal.h"
 #include "util/str.h"
 
 enum { MAX_TIMERS = 100 }; /* per round, so that their changes fit into one commit */

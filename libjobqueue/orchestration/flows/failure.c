@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records why a flow (a chain, batch or graph) has failed. At the first failure, advance.c has
+ * Records why a flow (a chain, batch or graph) has failed. At the first failure, job_events.c has
  * the job's id, name and error copied into the flow, because the dead job may be deleted. tasks.c
  * later adds them to the context of the `catch` callback, as failed_job_id, failed_error and so on.
  *

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Updates a flow (a chain, batch or graph of jobs, its "members") when something has happened to
+ * one of its jobs. jobq__flow_apply_job_event, at the end, handles these events:
+ *
+ *     DONE           store the member's result, and start the members that waited for it
+ *     DEAD           the job has failed for good: count it, and trigger the `catch` callback
+ *     CLEARED        it was deleted from its queue: a failure, unless the flow is "stopped"
+ *                    (cancelled or abandoned) or the job's data was erased
+ *     RETRIED        a dead job runs again: take its failure back
+ *     DEAD_DELETED   a dead job was deleted: the flow need no longer be kept for its retry
+ *
+ * A member that ends without a result gets a marker instead, such as JOBQ__RESULT_OF_FAILED. If
+ * the flow has a `parent`, its members are child jobs for which that job waits.
+ *
+ * `flow->summary` has the flow's state and counters. `updater` is the state of the current
+ * transaction, and collects follow-up tasks (updater.h). Functions return no errors, because the
+ * transaction (`txn`) keeps the first one.
+ */
+#include "orchestration/flows/job_events.h"
+
+#include "orchestration/flows/child_outcomes.h"
+#include "orchestration/flows/failure.h"
+#include "orchestration/flows/withdraw.h"
+
+static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
+{
+    return jobq__member_result_key(txn, event->flow, event->key, event->index);
+}
+
+/* ---- members that succeed -------------------------------------------------------------------- */
+
+static bool is_nil_result(jobq__txn *txn, jobq_slice stored)
+{
+    jobq__stored_result result;
+
+    return jobq__stored_result_read(stored, &txn->batch.arena, &result) && !result.error.p &&
+           (!result.body.p || jobq__slice_equal(result.body, jobq__slice_text(JOBQ__MSGPACK_NIL)));
+}
+
+/* Whether a result need not be stored. A large batch omits null results, except for its first
+ * members: listings show those, and take the job's name and run time from the stored result. */
+static bool can_omit_result(jobq__txn *txn, const jobq__flow_summary *summary, int64_t member_index,
+                            jobq_slice result)
+{
+    return summary->kind == JOBQ_FLOW_BATCH && member_index >= JOBQ_FLOW_LISTED_MEMBERS &&
+           is_nil_result(txn, result);
+}
+
+static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq__flow_event *event)
+{
+    jobq_slice result = event->data;
+
+    if (result.n == 0) {
+        result = jobq__slice_text(JOBQ__RESULT_UNKNOWN);
+    } else if (summary->parent.p) {
+        /* The results for a parent have a total size limit. Beyond it, an error is stored. */
+        result = jobq__child_result_limit(txn, summary, result);
+    } else if (can_omit_result(txn, summary, event->index, result)) {
+        return;
+    }
+    jobq__member_result_put(txn, result_key(txn, event), result);
+}
+
+/* Counts a member as done, stores its result, and adds a task to start the members that waited for
+ * it. Nothing waits for the members of a batch, or for those that were added to a running flow. */
+static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                            const jobq__flow_event *event)
+{
+    const bool was_added = event->index >= JOBQ__FIRST_ADDED_INDEX;
+
+    flow->summary.done++;
+    store_result(updater->txn, &flow->summary, event);
+    if (flow->summary.kind == JOBQ_FLOW_BATCH || was_added)
+        return;
+    flow->summary.notifying++; /* keeps the flow from finishing until the task has run */
+    jobq__task_add(updater,
+                   (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
+}
+
+/* ---- members that fail ----------------------------------------------------------------------- */
+
+/* Counts a dead or deleted member as failed, and triggers the `catch` callback. The member's
+ * dependents need no change. They keep waiting for it, so a retry of the member resumes the
+ * flow. */
+static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        const jobq__flow_event *event)
+{
+    flow->summary.failed++;
+    jobq__member_result_put(updater->txn, result_key(updater->txn, event),
+                            jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    if (flow->summary.parent.p)
+        jobq__child_failure_store(updater->txn, &flow->summary, event);
+    if (jobq__flow_is_stopped(&flow->summary))
+        return;
+    if (!flow->summary.has_failure)
+        flow->summary.failure = jobq__failure_capture(updater->txn, event);
+    flow->summary.has_failure = true;
+    jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_CATCH);
+    if (flow->summary.cancels_on_failure)
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Called when a dead member is retried. If it is a child job, its parent may no longer wait for it.
+ * This sets a timer that checks the parent, and cancels the child again if it is unwanted.
+ *
+ * Suppose that the child's failure was reported and made the parent fail too. An operator may retry
+ * first the child and then the parent, so the check is delayed to leave time for that. Otherwise, a
+ * stopped flow is checked at once. */
+static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
+{
+    if (flow->summary.is_reported)
+        jobq__parent_watch_after(txn, flow->id, JOBQ__MIN_WATCH_MS);
+    else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
+        jobq__parent_watch_after(txn, flow->id, /* ms */ 0);
+}
+
+/* Reverses fail_member for a dead member that was retried. */
+static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                                  const jobq__flow_event *event)
+{
+    flow->summary.failed--;
+    schedule_parent_check(updater->txn, flow);
+    if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
+        flow->summary.has_failure = false;
+    flow->summary.finished_at_ms = 0; /* the flow is unfinished again */
+    jobq__txn_delete(updater->txn, result_key(updater->txn, event));
+}
+
+/* Counts a dead job, and stores a key for it. The value "c" tells remove_dead_job that the job
+ * was also counted in `cancelled`.
+ *
+ * Retrying a parent retries its dead children, except those in `cancelled`. A child that was
+ * cancelled only because its parent stopped waiting (is_withdrawn) is therefore not counted
+ * there. */
+static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
+{
+    const int64_t reason = event->count;
+    const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
+
+    flow->summary.dead++;
+    flow->summary.cancelled += is_cancelled;
+    jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
+                  jobq__slice_text(is_cancelled ? "c" : ""));
+}
+
+/* Reverses add_dead_job. After a parent was retried, `dead_to_retry` counts the dead children
+ * that have yet to be retried, so that the flow does not finish again before they have run. */
+static void remove_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
+{
+    const jobq_slice key = jobq__member_dead_key(txn, flow->id, event->job_id);
+    const bool was_cancelled = jobq__txn_get(txn, key).n > 0;
+
+    flow->summary.dead--;
+    if (was_cancelled)
+        flow->summary.cancelled--;
+    else if (flow->summary.dead_to_retry > 0)
+        flow->summary.dead_to_retry--;
+    jobq__txn_delete(txn, key);
+}
+
+static bool removes_dead_job(const jobq__flow_event *event)
+{
+    return event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED;
+}
+
+/* ---- applying an event ----------------------------------------------------------------------- */
+
+/* Whether the member did not run because its flow is stopped. Either it was deleted from its queue
+ * (CLEARED), or a worker fetched it and completed it with a marker as its result. A deleted child
+ * job counts as failed instead. */
+static bool is_skip(const jobq__loaded_flow *flow, const jobq__flow_event *event)
+{
+    if (event->type == JOBQ_JOB_EVENT_CLEARED)
+        return jobq__flow_is_stopped(&flow->summary) && !flow->summary.parent.p;
+    return event->type == JOBQ_JOB_EVENT_DONE &&
+           jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+}
+
+/* Whether the member was deleted by a request to erase data, such as one user's. Such a request
+ * stores a marker as the member's result before it deletes the job (api/admin/erase.c). */
+static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
+{
+    return event->type == JOBQ_JOB_EVENT_CLEARED &&
+           jobq__slice_equal(jobq__member_result_get(txn, result_key(txn, event)),
+                             jobq__slice_text(JOBQ__RESULT_OF_ERASED));
+}
+
+void jobq__flow_prefetch_job_event(jobq__txn *txn, const jobq__flow_event *event)
+{
+    if (removes_dead_job(event))
+        jobq__txn_prefetch(txn, jobq__member_dead_key(txn, event->flow, event->job_id));
+    if (event->type == JOBQ_JOB_EVENT_CLEARED) /* for is_erasure */
+        jobq__txn_prefetch(txn, result_key(txn, event));
+}
+
+void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                                const jobq__flow_event *event)
+{
+    /* Callbacks run as jobs too, and have the highest indexes. */
+    const bool is_callback = event->index >= JOBQ__FIRST_CALLBACK_INDEX;
+
+    if (event->type == JOBQ_JOB_EVENT_DEAD)
+        add_dead_job(updater->txn, flow, event);
+    else if (removes_dead_job(event))
+        remove_dead_job(updater->txn, flow, event);
+
+    if (is_callback) {
+        /* A dead callback may be retried, so it stays open until it is done or deleted. */
+        if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
+            flow->summary.open_callbacks--;
+    } else if (is_erasure(updater->txn, event)) {
+        flow->summary.skipped++;
+        /* Erasing data must not run callbacks, even if it finishes the flow. */
+        flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
+    } else if (is_skip(flow, event)) {
+        flow->summary.skipped++;
+        jobq__member_result_put(updater->txn, result_key(updater->txn, event),
+                                jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+    } else if (event->type == JOBQ_JOB_EVENT_DONE) {
+        complete_member(updater, flow, event);
+    } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {
+        fail_member(updater, flow, event);
+    } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
+        revert_member_failure(updater, flow, event);
+    }
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the events of flows (chains, batches and graphs of jobs, their "members") from a queue's
+ * journal, which is its event log. Two kinds of entries matter:
+ *
+ * - The store writes one when something happens to a member, such as "this job is done".
+ * - A message from a client or another queue has any number of events, such as "cancel the
+ *   flow".
+ *
+ * One transaction (`txn`), called a "round", handles many entries. It applies the events of the
+ * flows that are stored in this queue, their "home", and forwards the others (advance.c).
+ */
+#include "orchestration/flows/journal.h"
+
+#include "orchestration/flows/job_events.h"
+#include "payload/header.h"
+
+/* The most that one round takes from the journal. */
+enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
+
+/* Returns how many of the entries fit into one round, and sets *is_full_out if they exceed its
+ * limits. */
+size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
+{
+    size_t events = 0, bytes = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const bool is_about_job = entries[i].event || entries[i].id.p;
+
+        events += is_about_job ? 1 : jobq__message_event_count(&entries[i]);
+        bytes += entries[i].header.n + entries[i].data.n;
+        if (events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES) {
+            *is_full_out = true;
+            if (i > 0) /* the first entry is taken whatever its size */
+                return i;
+        }
+    }
+    return count;
+}
+
+/* Announces the keys that applying the event will read, so that they are fetched together. */
+static void prefetch_for_event(jobq__txn *txn, const jobq__pending_flow_event *pending,
+                               bool is_first_of_flow)
+{
+    const jobq__flow_event *event = &pending->event;
+
+    /* A member's "node" is the record that lists the members that wait for it. The kind of the flow
+     * is not known yet, so only one node per flow is prefetched: a chain needs no more, and a batch
+     * has no nodes. */
+    if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
+        jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
+    if (pending->flow)
+        jobq__flow_prefetch_job_event(txn, event);
+}
+
+/* Appends the event to the list that ends at `end`, and returns the new end. Also adds its flow to
+ * those that the round loads. */
+static jobq__pending_flow_event **append_event(jobq__flow_updater *updater,
+                                               jobq__pending_flow_event **end,
+                                               const jobq__flow_event *event)
+{
+    jobq__pending_flow_event *pending = jobq__txn_alloc(updater->txn, sizeof(*pending));
+    const jobq__loaded_flow *previous_first = updater->flows;
+    /* The types before PUSH change the flow. The others act on the queue of a member. */
+    const bool is_for_home = event->type < JOBQ__FLOW_EVENT_PUSH;
+    bool is_first_of_flow;
+
+    if (!pending)
+        return end;
+    pending->event = *event;
+    if (is_for_home && jobq__slice_equal(event->to, updater->txn->queue))
+        pending->flow = jobq__updater_get_flow(updater, event->flow);
+    is_first_of_flow = updater->flows != previous_first; /* a new flow is prepended */
+    prefetch_for_event(updater->txn, pending, is_first_of_flow);
+
+    *end = pending;
+    return &pending->next;
+}
+
+/* Turns a journal entry into an event. Returns false if it is not about a member or callback. The
+ * event's `data` is the result of a done job. For other jobs it is their queue, where the home
+ * queue can look up the error. */
+static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
+{
+    jobq__header header = {0};
+
+    if (!entry->event)
+        return false;
+    if (jobq__header_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
+        jobq__txn_fail(txn, JOBQ_ENOMEM);
+    *out =
+        (jobq__flow_event){.type = entry->event,
+                           .to = header.flow.home,
+                           .flow = header.flow.id,
+                           .index = jobq__member_index(header.flow.id, entry->id),
+                           .count = entry->reason,
+                           .job_id = entry->id,
+                           .key = header.flow.key,
+                           .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};
+    return out->index >= 0;
+}
+
+/* Returns the events in the order of the journal. An entry yields either one job event, or the
+ * events of a message. jobq__message_receive returns nothing for other entries and for
+ * duplicates. */
+jobq__pending_flow_event *jobq__flows_collect_events(jobq__flow_updater *updater,
+                                                     const jobq__round *round)
+{
+    jobq__pending_flow_event *first = NULL, **end = &first;
+    jobq__flow_event event;
+
+    for (size_t i = 0; i < round->entry_count; i++)
+        jobq__message_prefetch(updater->txn, &round->entries[i]);
+    for (size_t i = 0; i < round->entry_count; i++) {
+        jobq__decoder in =
+            jobq__decoder_of(jobq__message_receive(updater->txn, &round->entries[i]));
+
+        if (read_job_event(updater->txn, &round->entries[i], &event))
+            end = append_event(updater, end, &event);
+        while (in.n > 0 && !in.failed) {
+            jobq__flow_event_decode(&in, &event);
+            if (!in.failed)
+                end = append_event(updater, end, &event);
+        }
+        if (in.failed)
+            jobq__txn_fail_input(updater->txn);
+    }
+    return first;
+}

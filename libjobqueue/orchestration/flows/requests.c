@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Applies the requests that clients send to a flow (a chain, batch or graph of jobs, its
+ * "members"):
+ *
+ *     CHUNK, SEAL   the producer has stored more members, or the last ones
+ *     ABANDON       the producer has given up before storing them all
+ *     ADD           a running member adds a job to its flow
+ *     CANCEL        cancel the flow
+ *     WITHDRAW      cancel these child jobs, because their parent no longer waits for them
+ *
+ * A cancelled or abandoned flow is "stopped", and starts no more members.
+ *
+ * `flow->summary` has the flow's state and counters. `updater` is the state of the current
+ * transaction, and collects follow-up tasks (updater.h). Functions return no errors, because the
+ * transaction (`txn`) keeps the first one.
+ */
+#include "orchestration/flows/requests.h"
+
+/* Counts the members that the producer has just stored. It stores a large flow in several chunks.
+ * The last one "seals" the flow, which can finish only after that. The first one sets a timer that
+ * abandons the flow if the chunks stop coming. */
+static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        const jobq__flow_event *event)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    const int64_t now_ms = updater->txn->now_ms;
+    const int64_t members_so_far = event->index, newly_enqueued = event->count;
+    jobq_slice queues = event->data, queue;
+
+    summary->created = members_so_far;
+    summary->started += newly_enqueued; /* a member counts as started once it is in a queue */
+    summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
+    while (jobq__flow_next_queue(&queues, &queue))
+        jobq__flow_note_queue(updater->txn, summary, queue);
+    if (!summary->is_sealed && summary->last_chunk_at_ms == 0) /* the first of several chunks */
+        jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
+                         now_ms + JOBQ__ABANDON_AFTER_MS);
+    summary->last_chunk_at_ms = now_ms;
+
+    /* The flow was stopped before this chunk arrived, so its members must be cancelled too. */
+    if (jobq__flow_is_stopped(summary) && newly_enqueued > 0)
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Pushes a job that a running member has added to its flow. */
+static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                       const jobq__flow_event *event)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    jobq__decoder in = jobq__decoder_of(event->data);
+    char id[JOBQ__MEMBER_ID_SIZE];
+    jobq_push push;
+
+    /* A running member normally keeps its flow from finishing. If the flow has finished anyway, the
+     * request came from a worker that had lost the member's lease, and is ignored. */
+    jobq__decode_push(&in, &push);
+    if (in.failed || summary->finished_at_ms > 0)
+        return;
+
+    jobq__member_id(flow->id, JOBQ__FIRST_ADDED_INDEX + summary->added++, push.queue, id);
+    if (jobq__flow_is_stopped(summary))
+        return;
+    summary->started++;
+    jobq__flow_note_queue(updater->txn, summary, push.queue);
+    push.id = jobq__slice_text(id);
+    jobq__encode_push(jobq__txn_encoder(updater->txn), &push);
+    jobq__updater_route_event(updater,
+                              &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH,
+                                                  .to = push.queue,
+                                                  .data = jobq__txn_encoded(updater->txn)});
+}
+
+static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        int64_t interrupts_jobs)
+{
+    flow->summary.cancels_hard |= interrupts_jobs;
+    if (flow->summary.finished_at_ms == 0)
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Retrying the parent increments the generation. A withdrawal that was sent before the retry and
+ * arrives after it must not cancel the retried children. */
+static void withdraw_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t generation,
+                          int64_t interrupts_jobs)
+{
+    if (generation < flow->summary.generation)
+        return;
+    flow->summary.cancels_hard |= interrupts_jobs;
+    jobq__flow_withdraw(updater, flow);
+}
+
+/* An event's `index`, `count` and `data` are arguments whose meaning depends on its type. */
+void jobq__flow_apply_request(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                              const jobq__flow_event *event)
+{
+    switch (event->type) {
+    case JOBQ__FLOW_EVENT_CHUNK:
+    case JOBQ__FLOW_EVENT_SEAL:
+        apply_chunk(updater, flow, event);
+        break;
+    case JOBQ__FLOW_EVENT_ABANDON:
+        jobq__flow_abandon(updater, flow);
+        break;
+    case JOBQ__FLOW_EVENT_CANCEL:
+        cancel_flow(updater, flow, /* interrupts_jobs */ event->count);
+        break;
+    case JOBQ__FLOW_EVENT_WITHDRAW:
+        withdraw_flow(updater, flow, /* generation */ event->index,
+                      /* interrupts_jobs */ event->count);
+        break;
+    case JOBQ__FLOW_EVENT_ADD:
+        add_member(updater, flow, event);
+        break;
+    default:
+        break;
+    }
+}
