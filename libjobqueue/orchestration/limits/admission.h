@@ -14,9 +14,6 @@
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 
 #include "orchestration/coordinator/txn/round.h"
-#include "orchestration/limits/rules.h"
-
-/* ---- during a round -------------------------------------------------------------------------- */
 
 /* Requests the data that jobq__limits_run needs. Call this before the round locks the queue, so
  * that the data arrives in the same round trip as the lock. `next_groups` then receives the groups
@@ -24,23 +21,10 @@
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups);
 /* Applies the round's events to the groups, and admits up to round->demand jobs, the number that
  * the worker wants. Notes in round->txn->flags whether work remains for another round.
- * `next_groups` is from jobq__limits_prefetch.
+ * `prefetched` is the range from jobq__limits_prefetch.
  *
  * Call this before the round processes schedules and flows. They can leave work for later when the
  * transaction grows too large, but this function cannot. */
-void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups);
-
-/* ---- when a limit changes -------------------------------------------------------------------- */
-
-/* Makes the next round apply a changed limit to the jobs that are waiting. `group` says whose limit
- * it is: that of one group ("customer-7") or of many ("customer-*"). It is empty for a limit on
- * anything else, such as the queue or a tag. */
-void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
-/* Blocks the admitted jobs that a newly set limit covers, unless a worker has fetched them. If a
- * limit is lowered from 10 to 2, the 10 jobs that are already ready would otherwise all start.
- *
- * Handles one page of jobs. Returns true if more may remain, so that the caller should repeat the
- * call in another transaction. */
-bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
+void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched);
 
 #endif

@@ -32,6 +32,7 @@
 #include <stdlib.h>
 
 #include "driver/common.h"
+#include "orchestration/limits/revoke.h"
 
 /* A round reads at most this many jobs, and one more per lane. Bodies may be large. */
 enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1, MAX_JOBS_WITH_BODIES = 200 };
@@ -57,8 +58,6 @@ static bool has_unread_jobs(const jobq__lane *lane)
     return lane->peeked && lane->peeked->count == lane->peeked->limit;
 }
 
-/* ---- positions ------------------------------------------------------------------------------- */
-
 /* Compares jobs in the order in which the store admits them. `goes_first` marks a job that was
  * admitted and has returned to the front of its lane, such as a retry in an ordered group. */
 static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
@@ -77,31 +76,6 @@ static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
 static int compare_candidates(const void *a, const void *b)
 {
     return compare_jobs(&((const jobq__candidate *)a)->job, &((const jobq__candidate *)b)->job);
-}
-
-/* Returns the time by which to sort a job that is blocked again. If a job was due at 10:00 and
- * admitted at 10:05, available_at_ms is now 10:05, which would put it behind a job from 10:01. The
- * original due time is lost, so the time of the push takes its place. */
-static int64_t time_before_admission(const jobq_peeked_job *job)
-{
-    return jobq__min(job->enqueued_at_ms, job->available_at_ms);
-}
-
-/* Blocks an admitted job again, at its old position, for example because more urgent jobs have
- * arrived. Returns false if the job must stay ready. */
-bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
-{
-    const bool is_ordered_job = job->admission & JOBQ_ADMISSION_ORDERED;
-    const jobq_move move = {.job = job,
-                            .lane = job->lane,
-                            .available_at_ms = time_before_admission(job),
-                            .goes_first = is_ordered_job};
-
-    /* No job of an ordered group may run before a retry, so the retry stays ready. */
-    if (is_ordered_job && job->was_attempted)
-        return false;
-    jobq__txn_move(txn, &move);
-    return true;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -189,7 +163,7 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
     }
     if (job->goes_first && !stays_first(self, job)) {
         candidate.job.goes_first = false;
-        candidate.job.available_at_ms = time_before_admission(job);
+        candidate.job.available_at_ms = jobq__time_before_admission(job);
     }
     return candidate;
 }

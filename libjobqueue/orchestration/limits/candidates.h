@@ -41,8 +41,6 @@ typedef struct {
     size_t count, next;     /* the items before `next` were admitted or passed over */
 } jobq__candidates;
 
-/* ---- admitting jobs -------------------------------------------------------------------------- */
-
 /* Step 1: reads the candidates of several groups, usually with one store call. */
 void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count);
 
@@ -60,14 +58,5 @@ jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_
  * lanes that turned out to be empty or held back. The higher it is, the larger the caller makes the
  * next `lookahead`. */
 int64_t jobq__candidates_finish(jobq__candidates *self);
-
-/* ---- taking an admission back ---------------------------------------------------------------- */
-
-/* Blocks an admitted job again, at its old position, and returns true. This is needed if a limit
- * changes or more urgent jobs arrive before a worker has fetched the job.
- *
- * Returns false and does nothing for a retry in an ordered group, because no other job of the group
- * may run before it. */
-bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job);
 
 #endif

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tells workers that a queue's limit or pause has changed, so that they look again at the jobs
+ * that wait for it. The notice is a message in the journal, the queue's event log. A worker
+ * reads it in its next "round", a transaction (`txn`) that decides which waiting jobs may run
+ * (admission.h).
+ */
+#ifndef JOBQ_ORCHESTRATION_LIMITS_CHANGES_H
+#define JOBQ_ORCHESTRATION_LIMITS_CHANGES_H
+
+#include "orchestration/limits/rules.h"
+
+/* Makes the next round apply a changed limit to the jobs that are waiting. `group` says whose limit
+ * it is: that of one group ("customer-7") or of many ("customer-*"). It is empty for a limit on
+ * anything else, such as the queue or a tag. */
+void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
+
+/* Returns the group in a message from jobq__limits_announce_change, or a NULL slice if the entry is
+ * something else. */
+jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry);
+
+/* Removes the pauses that have ended, and requests a round for the end of the others. */
+void jobq__limits_expire_pauses(jobq__txn *txn, jobq__shared_rules *rules);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Repairs the indexes by which workers find the next group of jobs (such as a customer's) to
+ * serve under a queue's limits. They can be wrong after the store has lost or damaged a record.
+ *
+ * Groups take turns, and two kinds of stored index list them in that order:
+ *
+ * - The "runnable" index has the groups that could start a job.
+ * - A "wait list" has the groups whose jobs wait for the same limit on a job name, tag or
+ *   argument (a "selector"), such as "one Export at a time". Such jobs wait in a separate line
+ *   of their group, a "lane" (lanes.h).
+ *
+ * A group's own record says which index keys it should have. Each "round", a transaction (`txn`)
+ * that starts waiting jobs, checks the keys that it has read against those records, and deletes
+ * the invalid ones. Other keys may then be missing, so the following rounds scan all groups and
+ * write them again.
+ */
+#include "orchestration/limits/index_repair.h"
+
+#include "orchestration/limits/unreadable.h"
+
+/* Starts a scan of all groups, during which the following rounds write the missing index keys. */
+static void start_index_rebuild(jobq__txn *txn, jobq__queue_state *queue)
+{
+    queue->has_damaged_index = true;
+    queue->scan_from = jobq__slice_text(""); /* start at the first group */
+    jobq__txn_wake_by(txn, txn->now_ms);
+}
+
+/* An index key is valid if the group's record is readable and refers to the same key. */
+static bool is_valid_runnable_key(jobq__txn *txn, const jobq__group_state *group, jobq_slice key)
+{
+    return group && !group->unreadable &&
+           jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name));
+}
+
+static bool is_valid_wait_list_key(jobq__txn *txn, jobq__group_state *group, jobq_slice lane,
+                                   jobq_slice key)
+{
+    return group && !group->unreadable &&
+           jobq__slice_equal(key, jobq__lane_get(txn, &group->base, jobq__lane_suffix(lane))->key);
+}
+
+/* Repairs the part of the runnable index that was read, and the queue's count of its keys. Saving a
+ * group never moves an invalid key, so that key would stay at the front of the index forever. */
+static void repair_runnable_index(jobq__txn *txn, jobq__queue_state *queue,
+                                  const jobq__loaded_groups *groups,
+                                  const jobq_kv_range *next_groups)
+{
+    const int64_t count = (int64_t)next_groups->count;
+    const bool has_read_all = next_groups->limit > 0 && !next_groups->more;
+    bool is_damaged =
+        count > queue->runnable_groups || (has_read_all && count < queue->runnable_groups);
+
+    if (is_damaged)
+        queue->runnable_groups = count;
+    for (size_t i = 0; i < next_groups->count; i++) {
+        const jobq_slice key = next_groups->items[i].key;
+        const jobq__group_state *group = jobq__groups_find(groups, jobq__runnable_key_group(key));
+
+        if (is_valid_runnable_key(txn, group, key))
+            continue;
+        if (group && group->unreadable)
+            jobq__limits_examine_later(txn, group->name);
+        jobq__txn_delete(txn, key);
+        queue->runnable_groups--;
+        is_damaged = true;
+    }
+    if (is_damaged)
+        start_index_rebuild(txn, queue);
+}
+
+/* Repairs the part of a wait list that was read. */
+static void repair_wait_list(jobq__txn *txn, jobq__queue_state *queue,
+                             const jobq__loaded_groups *groups, jobq__wait_list *list)
+{
+    for (size_t i = 0; i < list->page.count; i++) {
+        const jobq_slice key = list->page.items[i].key, name = jobq__wait_list_lane(list, i, NULL);
+        jobq__group_state *group = jobq__groups_find(groups, name);
+
+        if (is_valid_wait_list_key(txn, group, name, key))
+            continue;
+        if (group && group->unreadable)
+            jobq__limits_examine_later(txn, group->name);
+        jobq__txn_delete(txn, key);
+        start_index_rebuild(txn, queue);
+    }
+    /* If the whole list was read, assume that it is empty. Saving a group that stays in the list
+     * sets has_keys again. */
+    if (list->page.limit > 0)
+        list->has_keys = list->page.more;
+}
+
+static void prefetch_index_keys(jobq__txn *txn, const jobq__group_state *group)
+{
+    jobq__txn_prefetch(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (lane->key.p)
+            jobq__txn_prefetch(txn, lane->key);
+}
+
+/* A group's record says which index keys it has. This clears the references to keys that do not
+ * exist, so that saving the group writes those keys again. */
+static void forget_missing_keys(jobq__txn *txn, const jobq__loaded_groups *groups)
+{
+    for (size_t i = 0; i < groups->count; i++)
+        prefetch_index_keys(txn, &groups->items[i]);
+    for (size_t i = 0; i < groups->count; i++) {
+        jobq__group_state *group = &groups->items[i];
+
+        if (!jobq__txn_get(txn, jobq__runnable_key(txn, group->runnable_turn, group->name)).p)
+            group->runnable_turn = 0; /* not in the runnable index */
+        for (jobq__lane *lane = &group->base; lane; lane = lane->next)
+            if (lane->key.p && !jobq__txn_get(txn, lane->key).p)
+                lane->key = jobq__slice(NULL, 0);
+    }
+}
+
+void jobq__limits_repair_indexes(jobq__txn *txn, jobq__queue_state *queue,
+                                 const jobq__loaded_groups *groups,
+                                 const jobq_kv_range *next_groups)
+{
+    repair_runnable_index(txn, queue, groups, next_groups);
+    for (jobq__wait_list *list = queue->lanes.lists; list; list = list->next)
+        repair_wait_list(txn, queue, groups, list);
+    if (queue->has_damaged_index)
+        forget_missing_keys(txn, groups);
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Loads the stored state of the groups of jobs that one transaction needs.
+ *
+ * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
+ * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
+ * each of which is one transaction (`txn`) on the queue's key-value map.
+ *
+ * A queue can have millions of groups, so a round loads only:
+ *
+ * - those that its timers and its entries of the journal (the queue's event log) mention;
+ * - those whose turn is next, from the index keys that next_groups.h has read;
+ * - those of the `overtaken` jobs, which must be blocked again in favour of more urgent ones;
+ * - one page of all groups, while a scan is in progress.
+ *
+ * A group's jobs wait in one or more lines, its "lanes". A lane's name starts with that of its
+ * group.
+ */
+#include "orchestration/limits/loaded_groups.h"
+
+#include <stdlib.h>
+
+#include "orchestration/limits/changes.h"
+#include "util/error.h"
+
+enum { SCAN_PAGE = 100 }; /* groups per round */
+
+/* A changed limit for a prefix, such as "customer-*", may concern any group. It starts a scan,
+ * which loads all groups, one page per round. */
+static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_state *queue)
+{
+    for (size_t i = 0; i < round->entry_count; i++) {
+        const jobq_slice group = jobq__limits_announced_group(&round->entries[i]);
+
+        if (group.n > 0 && ((const char *)group.p)[group.n - 1] == '*')
+            queue->scan_from = jobq__slice_text(""); /* start at the first group */
+    }
+}
+
+/* Returns the scan's next page of groups, which is empty if no scan is in progress. */
+static jobq_kv_range advance_group_scan(jobq__txn *txn, jobq__queue_state *queue)
+{
+    jobq_kv_range page;
+
+    if (!queue->scan_from.p)
+        return (jobq_kv_range){0};
+    page = jobq__txn_prefix_range(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)),
+                                  SCAN_PAGE);
+    page.from = jobq__txn_key(txn, JOBQ__KEY_GROUP, queue->scan_from);
+    jobq__txn_prefetch_range(txn, &page);
+    jobq__txn_fetch(txn);
+    queue->scan_from = jobq__slice(NULL, 0); /* the scan ends, unless more groups follow */
+    if (page.more && page.count > 0) {
+        queue->scan_from = jobq__key_group(page.items[page.count - 1].key);
+        jobq__txn_wake_by(txn, txn->now_ms); /* requests another round at once */
+    }
+    return page;
+}
+
+/* Appends the lane's group, if it has one, to `names`, an array of jobq_slice. */
+static void add_group_of(jobq__buf *names, jobq_slice lane)
+{
+    const jobq_slice group = jobq__lane_group(lane);
+
+    if (group.n > 0)
+        jobq__buf_add(names, &group, sizeof(group));
+}
+
+static void add_groups_of_events(jobq__buf *names, const jobq__round *round)
+{
+    for (size_t i = 0; i < round->entry_count; i++) {
+        const jobq_journal_entry *entry = &round->entries[i];
+
+        add_group_of(names, entry->group.p ? entry->group : jobq__limits_announced_group(entry));
+    }
+    /* Arrivals are the journal entries which say that jobs became blocked. */
+    for (size_t i = 0; i < round->arrival_count; i++)
+        add_group_of(names, round->arrivals[i].group);
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_LIMITS)
+            add_group_of(names, round->timers[i].subject);
+}
+
+static void add_next_groups(jobq__buf *names, const jobq__queue_state *queue,
+                            const jobq_kv_range *next_groups)
+{
+    for (size_t i = 0; i < next_groups->count; i++)
+        add_group_of(names, jobq__runnable_key_group(next_groups->items[i].key));
+    for (const jobq__wait_list *list = queue->lanes.lists; list; list = list->next)
+        for (size_t i = 0; i < list->page.count; i++)
+            add_group_of(names, jobq__wait_list_lane(list, i, NULL));
+}
+
+/* Sorts `names`, and loads each group once. All share one round trip. */
+static jobq__loaded_groups load_distinct(jobq__txn *txn, const jobq__queue_state *queue,
+                                         jobq_slice *names, size_t count)
+{
+    jobq__loaded_groups groups;
+    size_t distinct = 0;
+
+    if (count > 0)
+        qsort(names, count, sizeof(*names), jobq__compare_slices);
+    for (size_t i = 0; i < count; i++) {
+        if (distinct > 0 && jobq__slice_equal(names[i], names[distinct - 1]))
+            continue;
+        names[distinct++] = names[i];
+        jobq__group_state_prefetch(txn, names[i]);
+    }
+
+    groups.items = jobq__txn_alloc(txn, distinct * sizeof(*groups.items));
+    groups.count = groups.items ? distinct : 0;
+    for (size_t i = 0; i < groups.count; i++)
+        groups.items[i] = jobq__group_state_load(txn, queue, names[i]);
+    return groups;
+}
+
+jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_state *queue,
+                                      const jobq_kv_range *next_groups,
+                                      const jobq_peek_range *overtaken)
+{
+    jobq__buf names = {0};
+    jobq__loaded_groups groups;
+    jobq_kv_range scanned;
+
+    start_scan_if_prefix_changed(round, queue);
+    scanned = advance_group_scan(round->txn, queue);
+
+    add_groups_of_events(&names, round);
+    add_next_groups(&names, queue, next_groups);
+    for (size_t i = 0; i < overtaken->count; i++)
+        add_group_of(&names, overtaken->jobs[i].lane);
+    for (size_t i = 0; i < scanned.count; i++)
+        add_group_of(&names, jobq__key_group(scanned.items[i].key));
+    /* Jobs that were pushed without a group are in the default group. It has no keys in wait lists,
+     * so every round loads it. */
+    if (queue->has_default_group)
+        add_group_of(&names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
+    if (names.failed)
+        jobq__txn_fail(round->txn, jobq__error_nomem());
+
+    groups = load_distinct(round->txn, queue, (void *)names.p, names.n / sizeof(jobq_slice));
+    jobq__buf_free(&names);
+    return groups;
+}
+
+static int compare_name_with_group(const void *name, const void *group)
+{
+    return jobq__compare_slices(name, &((const jobq__group_state *)group)->name);
+}
+
+jobq__group_state *jobq__groups_find(const jobq__loaded_groups *groups, jobq_slice lane)
+{
+    const jobq_slice name = jobq__lane_group(lane);
+
+    return bsearch(&name, groups->items, groups->count, sizeof(*groups->items),
+                   compare_name_with_group);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Takes back the permission to run from jobs that no worker has fetched yet.
+ *
+ * A job under a concurrency or rate limit is "blocked" in a waiting line, its "lane", until it
+ * is "admitted". It is then ready, and occupies a slot of its limit. It must be blocked again if
+ * the limit is lowered, or if more urgent jobs keep it from starting. The changes take effect
+ * when the transaction `txn` commits.
+ *
+ * A group is a set of jobs that share limits, such as one customer's. In an "ordered" group,
+ * jobs run strictly in sequence.
+ */
+#ifndef JOBQ_ORCHESTRATION_LIMITS_REVOKE_H
+#define JOBQ_ORCHESTRATION_LIMITS_REVOKE_H
+
+#include "orchestration/limits/rules.h"
+
+/* Blocks an admitted job again, at its old position, and returns true. This is needed if a limit
+ * changes or more urgent jobs arrive before a worker has fetched the job.
+ *
+ * Returns false and does nothing for a retry in an ordered group, because no other job of the group
+ * may run before it. */
+bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job);
+
+/* Blocks the admitted jobs that a newly set limit covers, unless a worker has fetched them. If a
+ * limit is lowered from 10 to 2, the 10 jobs that are already ready would otherwise all start.
+ *
+ * Handles one page of jobs. Returns true if more may remain, so that the caller should repeat the
+ * call in another transaction. */
+bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
+
+/* Returns the time by which to sort a job that is blocked again. */
+int64_t jobq__time_before_admission(const jobq_peeked_job *job);
+
+#endif

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Keeps one damaged record of a queue's limits from stopping the whole queue.
+ *
+ * The usage of limits is stored in one record for the queue, and one for each group of jobs,
+ * such as a customer's. Workers update them in "rounds", transactions whose "inputs" are the due
+ * timers and the new entries of the journal, the queue's event log.
+ *
+ * Suppose that the record of the group "acme" cannot be decoded (is "unreadable"), and one of
+ * its jobs ends. The round "sets aside" that entry, which stores it for a later retry, and goes
+ * on with the other groups.
+ */
+#include "orchestration/limits/unreadable.h"
+
+#include "orchestration/limits/changes.h"
+
+/* Returns the group that a timer or journal entry concerns. The result is "" if it concerns
+ * the limits of the whole queue, and a NULL slice if it does not concern limits. */
+static jobq_slice group_of_input(const jobq__input *input)
+{
+    jobq_journal_entry entry = input->entry;
+    jobq__timer timer;
+
+    if (input->timer.key.p) {
+        if (jobq__timer_decode(input->timer, &timer) && timer.owner == JOBQ__OWNER_LIMITS)
+            return timer.subject;
+        return jobq__slice(NULL, 0);
+    }
+    if (entry.kind != JOBQ_JOURNAL_MESSAGE)
+        return entry.group;
+    entry.data.n = jobq__record_open(entry.data).n; /* without the checksum */
+    return jobq__limits_announced_group(&entry);
+}
+
+/* Gives the input a `problem`, which makes the commit set it aside for a retry
+ * (coordinator/txn/aside.h). */
+static void set_aside(jobq__txn *txn, jobq__input *input, const char *damaged_record)
+{
+    jobq_journal_entry *entry = &input->entry;
+
+    jobq__buf_addf(jobq__txn_encoder(txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
+    input->problem = jobq__txn_encoded(txn);
+
+    /* The same entry may also tell a batch or chain that its job has ended. This round still
+     * handles that event, so it is removed from the postponed copy, or the job would count
+     * twice. */
+    entry->event = JOBQ_JOB_EVENT_NONE;
+    entry->id = entry->header = jobq__slice(NULL, 0);
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE)
+        entry->data = jobq__slice(NULL, 0);
+}
+
+void jobq__limits_set_aside_inputs(const jobq__round *round, const jobq__queue_state *queue,
+                                   const jobq__loaded_groups *groups)
+{
+    for (jobq__input *input = round->inputs; input < round->inputs + round->input_count; input++) {
+        const jobq__group_state *group;
+        jobq_slice name;
+
+        if (input->problem.p) /* already set aside */
+            continue;
+        name = group_of_input(input);
+        if (!name.p)
+            continue;
+
+        group = groups->items ? jobq__groups_find(groups, name) : NULL;
+        if (group && group->unreadable) {
+            set_aside(round->txn, input, group->unreadable);
+            /* The retry must update only the group, because the queue has counted the entry. */
+            input->entry.reason = JOBQ__ALREADY_APPLIED_TO_QUEUE;
+        } else if (!group && queue->unreadable) {
+            set_aside(round->txn, input, queue->unreadable);
+        }
+    }
+}
+
+/* Makes later rounds return to a group (or the queue, for "") whose record is unreadable. It sets a
+ * timer that is due at once, and is then set aside and retried until the record can be read. */
+void jobq__limits_examine_later(jobq__txn *txn, jobq_slice group)
+{
+    jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});
+}
