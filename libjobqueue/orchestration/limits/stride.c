@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides which group of jobs (such as a customer's) is served next, by stride scheduling.
+ *
+ * Each group has a "turn", the virtual time at which it is served next. The group with the
+ * earliest turn has one waiting job "admitted" (made ready). Its turn then advances by its
+ * stride, which is inversely proportional to its weight. Groups with the weights 2 and 1 thus
+ * get two jobs and one job out of every three.
+ *
+ * A scheduler is a min-heap of groups by turn. It lasts for one transaction, called a "round",
+ * in which fairness.c admits the jobs.
+ */
+#include "orchestration/limits/stride.h"
+
+#include <stdlib.h>
+
+/* The virtual time between two turns of a group of weight 1. It is divisible by all weights from 1
+ * to 16, and small enough for the clock to last for more than 10^12 admissions. */
+enum { BASE_STRIDE = 720720 };
+
+static int64_t stride(const jobq__group_state *group)
+{
+    return BASE_STRIDE / group->usage.rule.weight;
+}
+
+/* Keeps a group from saving up turns while it cannot run. `clock` is the latest turn that the queue
+ * has served. A group that stopped at turn 10 while the others went on to 500 would have the queue
+ * to itself, so it resumes at 500.
+ *
+ * A new group starts one stride later, because a stream of short-lived groups could otherwise stop
+ * the clock and starve the others. */
+void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
+{
+    const bool is_new = !group->was_active; /* the store had no state for it */
+    /* runnable_turn is its position in the stored index of runnable groups, or 0 if it has none. */
+    const bool was_runnable = group->runnable_turn != 0;
+
+    if (is_new)
+        group->turn = clock + stride(group);
+    else if (!was_runnable && group->turn < clock)
+        group->turn = clock;
+}
+
+/* Gives a turn back to a group whose admitted job was blocked again before it could run. */
+void jobq__turn_refund(jobq__group_state *group)
+{
+    if (group->turn > stride(group))
+        group->turn -= stride(group);
+}
+
+/* This must match the order of the stored indexes from which the groups were loaded. */
+static bool is_before(jobq__place a, jobq__place b)
+{
+    return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
+}
+
+/* ---- lanes that wait for a limit ------------------------------------------------------------- */
+
+/* A limit can be restricted to the jobs with a certain name, tag or argument, its "selector".
+ * With a limit on the name "export", a customer's exports wait in a list of their own, a "lane"
+ * (lanes.h), so that they do not hold up the customer's other jobs. Those stay in the lane `base`,
+ * which is the head of the group's list of lanes.
+ *
+ * jobq__selectors_room returns how many more jobs the limits of a lane allow. */
+
+/* Whether the lane was waiting and can now run. A waiting lane remembers the turn at which its wait
+ * began (lane->turn, otherwise 0), and the limits or priority that held it back
+ * (stored_condition). */
+static bool has_finished_waiting(const jobq__stride_scheduler *self, const jobq__lane *lane)
+{
+    return lane->turn > 0 &&
+           jobq__condition_holds(&self->queue->lanes, lane->stored_condition, self->min_priority);
+}
+
+/* Returns the group's place in the serving order. Suppose that a customer's exports began to wait
+ * for their limit at turn 10, and its other jobs have since advanced its turn to 50. When the limit
+ * has room again, the group competes with turn 10. Otherwise its exports could starve. */
+static jobq__place find_place(const jobq__stride_scheduler *self, const jobq__group_state *group)
+{
+    jobq__place place = {group->turn, group->name};
+
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (has_finished_waiting(self, lane))
+            place.turn = jobq__min(place.turn, lane->turn);
+    return place;
+}
+
+/* Whether serving `place` could overtake a lane that this round has not loaded. The lanes that wait
+ * for the same limits are stored in a "wait list", sorted by place, of which the round has read one
+ * page. An unread lane may come first if that page ends before `place` and the limits have room. */
+static bool may_overtake_wait_list(const jobq__stride_scheduler *self, jobq__place place)
+{
+    for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
+        jobq__place last;
+
+        if (!list->page.more || list->page.count == 0)
+            continue;
+        last.group = jobq__lane_group(jobq__wait_list_lane(list, list->page.count - 1, &last.turn));
+        if (is_before(last, place) &&
+            jobq__selectors_room(&self->queue->lanes, list->condition.selectors) > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Charges a group for one admission: advances the clock and the group's turn, and clears the
+ * earlier turns that its lanes had kept (see find_place). */
+void jobq__stride_charge(const jobq__stride_scheduler *self, const jobq__eligible_group *group)
+{
+    jobq__group_state *state = group->state;
+
+    self->queue->last_served_turn = jobq__max(self->queue->last_served_turn, group->place.turn);
+    state->turn = jobq__max(state->turn, self->queue->last_served_turn) + stride(state);
+    for (jobq__lane *lane = &state->base; lane; lane = lane->next)
+        if (has_finished_waiting(self, lane))
+            lane->turn = 0;
+}
+
+/* ---- the heap -------------------------------------------------------------------------------- */
+
+static bool may_run_job(const jobq__stride_scheduler *self, const jobq__group_state *group)
+{
+    if (!jobq__group_has_room(group))
+        return false;
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (lane->has_jobs && jobq__selectors_room(&self->queue->lanes, lane->selectors) > 0)
+            return true;
+    return false;
+}
+
+static int compare_places(const void *left, const void *right)
+{
+    const jobq__eligible_group *a = left, *b = right;
+
+    return is_before(b->place, a->place) - is_before(a->place, b->place);
+}
+
+/* Collects the groups that may run a job, and sorts them by place. A sorted array is a valid
+ * heap. */
+void jobq__stride_start(jobq__stride_scheduler *self, jobq__txn *txn, jobq__group_state *groups,
+                        size_t group_count)
+{
+    self->eligible = jobq__txn_alloc(txn, group_count * sizeof(jobq__eligible_group));
+    self->heap = jobq__txn_alloc(txn, group_count * sizeof(jobq__eligible_group *));
+    if (!self->eligible || !self->heap)
+        return;
+
+    for (jobq__group_state *group = groups; group < groups + group_count; group++)
+        if (may_run_job(self, group))
+            self->eligible[self->count++] =
+                (jobq__eligible_group){.state = group, .place = find_place(self, group)};
+    qsort(self->eligible, self->count, sizeof(jobq__eligible_group), compare_places);
+    for (jobq__eligible_group *group = self->eligible; group < self->eligible + self->count;
+         group++)
+        self->heap[self->heap_count++] = group;
+}
+
+/* Moves the root down until the heap is in order again. */
+static void sift_down(jobq__stride_scheduler *self)
+{
+    jobq__eligible_group **heap = self->heap;
+
+    for (size_t i = 0, child = 1; child < self->heap_count; i = child, child = 2 * i + 1) {
+        jobq__eligible_group *parent = heap[i];
+
+        if (child + 1 < self->heap_count && is_before(heap[child + 1]->place, heap[child]->place))
+            child++;
+        if (!is_before(heap[child]->place, parent->place))
+            return;
+        heap[i] = heap[child];
+        heap[child] = parent;
+    }
+}
+
+void jobq__stride_remove_next(jobq__stride_scheduler *self)
+{
+    self->heap[0] = self->heap[--self->heap_count];
+    sift_down(self);
+}
+
+/* Returns the group whose turn is next, or NULL. Admissions only make places later, so it is enough
+ * to update a group's place when it reaches the root. */
+static jobq__eligible_group *find_next_group(jobq__stride_scheduler *self)
+{
+    while (self->heap_count > 0) {
+        jobq__eligible_group *root = self->heap[0];
+        const jobq__place place = find_place(self, root->state);
+
+        if (!may_run_job(self, root->state)) {
+            jobq__stride_remove_next(self);
+        } else if (place.turn != root->place.turn) {
+            root->place = place;
+            sift_down(self);
+        } else {
+            return root;
+        }
+    }
+    return NULL;
+}
+
+jobq__eligible_group *jobq__stride_next(jobq__stride_scheduler *self)
+{
+    jobq__eligible_group *next = find_next_group(self);
+
+    /* A group that this round has not loaded may come first. The next round loads it. */
+    if (!next || is_before(self->last_loaded, next->place) ||
+        may_overtake_wait_list(self, next->place))
+        return NULL;
+    return next;
+}
