@@ -229,7 +229,7 @@ static jobq__condition condition_of(const jobq__candidates *self, const jobq__ca
 {
     const uint8_t priority = candidate->job.priority;
 
-    /* Lanes with equal conditions share one stored list (lanes.h). To keep those lists few, the
+    /* Lanes with equal conditions share one stored list (wait_list.h). To keep the lists few, the
      * job's priority is recorded only if it is what holds the job back. JOBQ__TOP_PRIORITY passes
      * every min_priority, and so means "does not wait for more urgent jobs". */
     return (jobq__condition){candidate->lane->selectors,

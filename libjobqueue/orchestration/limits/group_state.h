@@ -10,7 +10,7 @@
  *     GROUP, "acme"            its usage (1 of 2 slots), its 5 blocked jobs, and its turn, say 70
  *     RUNNABLE, 70, "acme"     an index entry, present while the group could start another job
  *
- * The group with the lowest turn is served next (fairness.h), so a round reads only the start of
+ * The group with the lowest turn is served next (stride.h), so a round reads only the start of
  * the index. The keys of an idle group are deleted.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_GROUP_STATE_H

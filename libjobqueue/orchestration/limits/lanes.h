@@ -22,7 +22,7 @@
 #include "orchestration/limits/selector_state.h"
 
 /* A "turn" is a place in line: the group or lane with the lowest is served first. A group's turn
- * grows each time that it is served (fairness.h). */
+ * grows each time that it is served (stride.h). */
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
 typedef struct jobq__lane {

@@ -14,7 +14,7 @@
  *     RUNNABLE, 70, "acme"   an index entry, present while the group could start another job
  *
  * A group's "turn" is its place in line. The group with the lowest turn is served next, and its
- * turn then grows (fairness.h). A round therefore needs to read only the start of the index.
+ * turn then grows (stride.h). A round therefore needs to read only the start of the index.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_STATE_H
