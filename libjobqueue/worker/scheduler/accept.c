@@ -19,9 +19,9 @@
 #include "core/job/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
-#include "util/rng.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
+#include "worker/scheduler/crash_suspects.h"
 #include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/resolve.h"
@@ -127,6 +127,18 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
+/* Returns the job to the store, where it waits until its concurrency limit, rate limit or pause
+ * allows it to run. */
+static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    inflight->decided = true;
+    inflight->disposition = jobq__block_disposition(inflight->record);
+    inflight->disposition.counters = inflight->delivery->counters;
+    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+}
+
+/* ---- the checks before a start --------------------------------------------------------------- */
+
 /* A job with too many attempts or crashes is normally marked dead without starting. Returns true if
  * that decision must wait until the resolver has supplied the job's handler, whose options may
  * allow more attempts than the worker's do. The decision does not wait in two cases:
@@ -141,70 +153,6 @@ static bool must_ask_resolver_first(const jobq__inflight *inflight, int reason)
 
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
-
-/* Returns the job to the store, where it waits until its concurrency limit, rate limit or pause
- * allows it to run. */
-static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    inflight->decided = true;
-    inflight->disposition = jobq__block_disposition(inflight->record);
-    inflight->disposition.counters = inflight->delivery->counters;
-    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
-}
-
-/* ---- finding the job that kills workers ------------------------------------------------------ */
-
-/* Suppose that job A kills the whole worker while job B is running too. Both are "rescued"
- * (requeued), and both are charged with a crash. If they kept running together, B would use up its
- * crashes through no fault of its own. Such suspects are therefore run apart. */
-
-/* Returns the job's number of crashes if it is a suspect, and otherwise 0. A suspect has just been
- * rescued, or has `stalls`, which counts consecutive deliveries that were cut short. */
-static int64_t crashes_if_suspect(const jobq__inflight *inflight)
-{
-    const jobq_counters *counters = &inflight->delivery->counters;
-
-    return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
-}
-
-/* Whether the job is a suspect, this worker already has another, and either has crashed twice. */
-static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *inflight)
-{
-    const int64_t crashes = crashes_if_suspect(inflight);
-
-    if (crashes <= 0)
-        return false;
-    for (size_t i = 0; i < jobs->capacity; i++) {
-        const jobq__inflight *other = &jobs->entries[i];
-        const bool is_unfinished =
-            other->phase == JOBQ__INFLIGHT_PREFETCHED || other->phase == JOBQ__INFLIGHT_ASSIGNED;
-        int64_t other_crashes;
-
-        if (other == inflight || !is_unfinished)
-            continue;
-        other_crashes = crashes_if_suspect(other);
-        if (other_crashes > 0 && (crashes >= 2 || other_crashes >= 2))
-            return true;
-    }
-    return false;
-}
-
-/* Returns the job to the store for a short random time. The store then clears was_rescued, so this
- * records a stall to keep the job a suspect. */
-static void postpone_suspect(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    enum { MAX_DELAY_MS = 2000 };
-
-    inflight->decided = true;
-    inflight->disposition =
-        (jobq__disposition){.op = JOBQ_OP_RETRY,
-                            .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),
-                            .counters = inflight->delivery->counters};
-    inflight->disposition.counters.stalls = 1;
-    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
-}
-
-/* ---- the checks before a start --------------------------------------------------------------- */
 
 /* Returns whether the job passes the checks before a start, and fills `rejection` if it does not.
  * `header_error` is 0 or the error code from decoding its header. */
@@ -239,8 +187,8 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_failure_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE); /* discards it */
-    else if (must_run_apart(scheduler->jobs, inflight))
-        postpone_suspect(scheduler, inflight);
+    else if (delivery->counters.crashes > 0 && jobq__suspect_must_wait(scheduler->jobs, inflight))
+        jobq__suspect_postpone(scheduler, inflight);
     else if (jobq__coordination_must_block(scheduler, inflight->record))
         block_job(scheduler, inflight);
 }
