@@ -13,6 +13,7 @@
 
 #include "worker/common/sd_notify.h"
 #include "worker/log/capture.h"
+#include "worker/master/dispatcher_process.h"
 #include "worker/pools/release.h"
 #include "worker/pools/watch.h"
 
@@ -34,6 +35,7 @@ typedef struct {
     jobq__control_block *control_block;
     jobq__logger *logger;
     jobq__capture *capture;
+    jobq__dispatcher_process dispatcher;
     jobq__notifier notifier;       /* for systemd */
     jobq__child_process *children; /* one per slot */
     int64_t now_ms;                /* monotonic time at which this iteration of the loop began */
@@ -46,22 +48,14 @@ typedef struct {
     int direct_stop_signals, relayed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
     bool any_child_started;                       /* a child has completed its startup */
-    /* Consecutive children that died during startup. */
-    int failed_starts;
-    unsigned early_exits; /* consecutive children that started but died before a job */
-    int64_t fork_at_ms, fork_backoff_ms; /* after failures, no child is forked before fork_at_ms */
-    char last_exit_cause[512];           /* of the latest child, for the log */
 
-    /* The dispatcher: */
-    pid_t dispatcher;
-    bool dispatcher_killed;
-    int64_t dispatcher_forked_ms, dispatcher_restart_at_ms;
-    /* The watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
-     * This is its initial value. */
-    int64_t first_watchdog_ms;
-    /* consecutive deaths before the first watchdog update */
-    int dispatcher_failures;
-    int64_t watchdog_resumes_ms; /* no watchdog until then, as the master was suspended */
+    /* Delaying forks while children keep dying (backoff.c): */
+    struct {
+        int failed_starts;    /* consecutive children that died during startup */
+        int64_t delay_ms;     /* after the latest of those */
+        unsigned early_exits; /* consecutive children that started but died before a job */
+        int64_t until_ms;     /* no child is forked before then */
+    } backoff;
 
     /* Whether there is a supervisor, and the latest report to it (JOBQ__REPORT_*): */
     bool supervised;
@@ -98,12 +92,22 @@ void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Raises the shutdown level and wakes the dispatcher. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
 
+/* fork_children.c */
+/* Forks the missing children. Returns JOBQ_ROLE_CHILD in each, and JOBQ_ROLE_MASTER here. */
+int jobq__master_fork_children(jobq__master *master);
+void jobq__master_replace_if_old(jobq__master *master, uint32_t i);
+
 /* reap.c */
 void jobq__master_reap(jobq__master *master);
+
+/* backoff.c; `cause` is for the log */
 /* Delays the next fork after one has failed or a child has died during startup. Repeated failures
  * can stop the worker. */
-void jobq__master_handle_failed_start(jobq__master *master);
-void jobq__master_kill_hung_dispatcher(jobq__master *master);
+void jobq__master_handle_failed_start(jobq__master *master, const char *cause);
+/* Delays the next fork if the child has died during or just after its startup. */
+void jobq__master_handle_child_exit(jobq__master *master, const jobq__child_process *process,
+                                    const jobq__slot *slot, const char *cause);
+void jobq__master_reset_backoff_if_started(jobq__master *master, uint32_t i);
 
 /* recycle.c */
 void jobq__master_recycle_init(jobq__master *master); /* before preload=auto is resolved */
@@ -125,12 +129,17 @@ void jobq__master_sync_with_supervisor(jobq__master *master);
  * Also enforces max_memory. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop);
 
-/* supervise.c */
+/* status_report.c */
+void jobq__master_log_status(const jobq__master *master);
+
+/* signal_actions.c */
 void jobq__master_handle_signals(jobq__master *master);
 /* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused);
-/* Enforces job timeouts, max_memory, the shutdown timeout and recycle_time. */
-void jobq__master_enforce_limits(jobq__master *master);
+
+/* shutdown.c */
+uint32_t jobq__master_count_running(const jobq__master *master); /* jobs, in all children */
+void jobq__master_enforce_drain_timeout(jobq__master *master);
 /* Asks the children to exit once all job outcomes are stored, and kills the slow ones. */
 void jobq__master_supervise_exit(jobq__master *master);
 void jobq__master_kill_child(jobq__master *master, uint32_t i);

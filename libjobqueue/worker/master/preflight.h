@@ -15,10 +15,4 @@
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size);
 /* Warns about the threads and connections that children will not have. */
 void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);
-/* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock
- * of the C library (the DNS resolver's, for example), which would stay locked in the child. The
- * wait is effective if the caller holds an interpreter lock such as Python's GIL, because the other
- * threads block as soon as they need that lock. */
-void jobq__preflight_wait_for_threads(void);
-
 #endif

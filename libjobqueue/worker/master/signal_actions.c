@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the master (a worker's parent process) does on a signal:
+ *
+ *     TERM, INT, QUIT   stop after the running jobs ("drain"); a second signal interrupts them
+ *     HUP               the same, but under a supervisor it makes way for a new worker
+ *     USR2, CONT        pause, resume
+ *     USR1              log the status
+ *
+ * It passes these requests to its other processes through shared memory (the control block). A
+ * supervisor is an optional process above the master, which relays the signals that it receives.
+ */
+#include <signal.h>
+
+#include "worker/common/signals.h"
+#include "worker/master/master.h"
+#include "worker/pools/channel.h"
+
+/* The first stop signal begins the drain, and the second causes a hard stop. If systemd signals
+ * both the supervisor and the master, the same request arrives twice. Direct and relayed signals
+ * are therefore counted separately, and `stop_count` is the counter for this signal's route. */
+static void request_stop(jobq__master *master, int signal_number, int *stop_count)
+{
+    const bool is_first = *stop_count == 0;
+
+    (*stop_count)++;
+    jobq__control_block_stop_by_signal(master->control_block, signal_number, is_first);
+    jobq__master_wake_dispatcher(master);
+    jobq__master_wake_by(master, master->now_ms);
+    if (master->direct_stop_signals + master->relayed_stop_signals == 1)
+        jobq__logger_draining(master->logger, jobq__master_count_running(master));
+}
+
+/* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
+ * returns true. */
+bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
+{
+    jobq__atomic_u32 *causes = &master->control_block->paused;
+    const uint32_t before =
+        paused ? atomic_fetch_or(causes, cause) : atomic_fetch_and(causes, ~cause);
+    const bool was_paused = (before & cause) != 0;
+
+    if (was_paused == paused)
+        return false;
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid)
+            jobq__slot_wake(jobq__master_slot(master, i));
+    jobq__master_wake_dispatcher(master);
+    return true;
+}
+
+static void pause_by_signal(jobq__master *master, bool paused)
+{
+    if (jobq__master_set_paused(master, JOBQ__PAUSED_BY_SIGNAL, paused))
+        jobq__logger_info(master->logger, paused ? "Paused" : "Resumed");
+}
+
+static void forward_signal(const jobq__master *master, int signal_number)
+{
+    if (signal_number != SIGTERM && signal_number != SIGINT && signal_number != SIGQUIT &&
+        signal_number != SIGUSR2 && signal_number != SIGCONT)
+        return;
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid)
+            kill(master->children[i].pid, signal_number);
+}
+
+static void handle_signal(jobq__master *master, int signal_number, int *stop_count)
+{
+    if (signal_number == SIGUSR1)
+        jobq__master_log_status(master);
+    else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
+        pause_by_signal(master, signal_number == SIGUSR2);
+    else if (signal_number == SIGHUP && master->supervised)
+        jobq__master_stop_for_restart(master);
+    else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+             signal_number == SIGHUP)
+        request_stop(master, signal_number, stop_count);
+    else
+        return; /* SIGCHLD only wakes the loop */
+    if (master->worker->run_conf->s.forward_signals)
+        forward_signal(master, signal_number);
+}
+
+void jobq__master_handle_signals(jobq__master *master)
+{
+    int signal_number;
+
+    while ((signal_number = jobq__signals_next()) != 0)
+        handle_signal(master, signal_number, &master->direct_stop_signals);
+    while (master->supervised && (signal_number = jobq__channel_next_signal()) != 0)
+        handle_signal(master, signal_number, &master->relayed_stop_signals);
+}
