@@ -1,24 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
  * Runs in the master (the supervising process). It reads the stdout and stderr pipes ("streams") of
- * the other processes, and forwards whole lines to the worker's real outputs. Those processes are
- * the children, which run jobs, and the dispatcher, which logs the results.
+ * the children, which run jobs, and of the dispatcher, which logs the results. A job's output
+ * should precede the line about its result, so each round (poll_streams) takes these steps:
  *
- * - A job's output should precede the log line about its result. The dispatcher's output is
- *   therefore deferred until the bytes that were then in the children's pipes (their "backlog") are
- *   forwarded.
- * - Text without a final newline (a "partial line") gets one when the job that printed it has
- *   ended. The master learns which job is running from the child's slot, its area of shared memory.
- *   For example, job 7 prints "50%", and the stream's partial_line_job becomes 7. The line is ended
- *   once the child's oldest running job is 8 or none, and the pipe is empty.
- * - When an output is congested, the master stops reading the pipes that feed it. If the program
- *   that reads the output makes no progress for a second, the master reads those pipes again, and
- *   drops and counts their lines.
+ * 1. Read the dispatcher's text, and hold it back in `deferred`.
+ * 2. If there was any, note how many bytes are now in each child's pipe: its "backlog".
+ * 3. Read and forward the children's text, which reduces the backlogs.
+ * 4. Once no backlog is left, forward the deferred text.
+ *
+ * A job that has ended may have left a line without a newline. line_stream.c ends such an
+ * "abandoned" line when the pipe is empty, and needs to know which job ran just before that poll.
+ *
+ * Pipes whose output is congested are not read, unless it has made no progress for a second.
  */
 #include "worker/log/capture.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -27,137 +25,26 @@
 
 enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
-static bool is_from_dispatcher(const jobq__stream *stream)
+static void end_stream(jobq__stream *stream)
 {
-    return stream->slot == JOBQ__CAPTURE_DISPATCHER;
-}
-
-static jobq__slot *child_slot(const jobq__capture *capture, const jobq__stream *stream)
-{
-    return jobq__slot_at(capture->shared, (uint32_t)stream->slot);
-}
-
-/* ---- forwarding ------------------------------------------------------------------------------ */
-
-static jobq__output *output_for(const jobq__capture *capture, const jobq__stream *stream)
-{
-    if (stream->is_stderr)
-        return capture->logger->err_writer;
-    return is_from_dispatcher(stream) ? &capture->logger->out : capture->logger->children_writer;
-}
-
-typedef struct {
-    jobq__capture *capture;
-    const jobq__stream *stream;
-} forward_context;
-
-/* Passes complete lines to their output. In a JSON log, each line of a child's stdout is wrapped in
- * an object. */
-static void forward_lines(void *user_data, const char *lines, size_t n)
-{
-    const forward_context *context = user_data;
-
-    if (context->stream->is_stderr || is_from_dispatcher(context->stream) ||
-        !jobq__logger_is_json(context->capture->logger)) {
-        jobq__output_forward(output_for(context->capture, context->stream), lines, n);
-        return;
-    }
-    while (n > 0) {
-        const char *end = memchr(lines, '\n', n);
-
-        if (!end)
-            break;
-        jobq__json_output(context->capture->logger, context->stream->pid, context->stream->job_id,
-                          lines, (size_t)(end - lines));
-        n -= (size_t)(end + 1 - lines);
-        lines = end + 1;
-    }
-}
-
-static void add_lines(jobq__capture *capture, jobq__stream *stream, const char *p, size_t n)
-{
-    forward_context context = {capture, stream};
-
-    jobq__lines_add(&stream->lines, p, n, forward_lines, &context);
-}
-
-void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream)
-{
-    forward_context context = {capture, stream};
-
-    jobq__lines_end(&stream->lines, forward_lines, &context);
-}
-
-/* Returns the serial number of the child's oldest running job, or 0 if there is none. Later jobs
- * have higher numbers. */
-static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream *stream)
-{
-    if (stream->exited || is_from_dispatcher(stream))
-        return 0;
-    return jobq__slot_oldest(child_slot(capture, stream));
-}
-
-/* Whether the job that printed the stream's partial line has ended. */
-static bool has_writer_finished(const jobq__capture *capture, const jobq__stream *stream,
-                                uint64_t oldest_job)
-{
-    if (is_from_dispatcher(stream))
-        return false;
-    if (oldest_job != 0 && oldest_job <= stream->partial_line_job)
-        return false;
-    /* A child that is still starting runs no job, but its startup code may complete the line. */
-    return atomic_load(&child_slot(capture, stream)->started);
-}
-
-/* Call this when the pipe is empty. Terminates a partial line once the child has exited or finished
- * the job that printed it. `oldest_job` is the result of oldest_running(), and must have been read
- * before the pipe was found empty. In the opposite order, the job could print the rest of the line
- * and finish between the two checks, and the line would be split. */
-static void end_line_if_abandoned(jobq__capture *capture, jobq__stream *stream, uint64_t oldest_job)
-{
-    if (stream->lines.partial.n == 0)
-        return;
-    if (stream->exited || has_writer_finished(capture, stream, oldest_job))
-        jobq__stream_end_line(capture, stream);
-}
-
-static void end_stream(jobq__capture *capture, jobq__stream *stream)
-{
-    jobq__stream_end_line(capture, stream);
+    jobq__stream_end_line(stream);
     jobq__stream_close(stream);
 }
 
 /* Handles the n bytes that have just been read into capture->chunk. */
 static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream, size_t n)
 {
-    if (is_from_dispatcher(stream)) {
+    if (jobq__stream_is_dispatcher(stream)) {
         jobq__buf_add(&stream->deferred, capture->chunk, n);
         capture->has_deferred = true;
         return;
     }
     stream->backlog -= n < stream->backlog ? n : stream->backlog;
-    add_lines(capture, stream, capture->chunk, n);
-    stream->partial_line_job = oldest_running(capture, stream);
-}
-
-/* Notes which job wrote the data in a child's stdout pipe, for the "id" field of the JSON log, and
- * ends a partial line of the previous job.
- *
- * After a job, the child leaves the job's id in its slot until the pipe is empty. Call this before
- * reading the pipe, because afterwards the slot may already have the id of the next job. */
-static void update_job_id(jobq__capture *capture, jobq__stream *stream)
-{
-    const jobq__slot *slot = child_slot(capture, stream);
-    /* If the child has exited, its slot may belong to a new child. */
-    const char *id = atomic_load(&slot->pid) == stream->pid ? slot->output_job_id : "";
-
-    if (strncmp(id, stream->job_id, JOBQ_ID_SIZE) != 0)
-        jobq__stream_end_line(capture, stream);
-    *stpncpy(stream->job_id, id, JOBQ_ID_SIZE - 1) = '\0';
+    jobq__stream_forward(stream, capture->chunk, n);
 }
 
 /* Reads and handles one chunk, or closes the stream at its end. Returns true if data was read.
- * `oldest_job` is as in end_line_if_abandoned(). */
+ * `oldest_job` is as in jobq__stream_end_abandoned_line(). */
 static bool read_stream(jobq__capture *capture, jobq__stream *stream, uint64_t oldest_job)
 {
     const ssize_t n = read(stream->fd, capture->chunk, capture->chunk_size);
@@ -170,13 +57,11 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream, uint64_t o
         return false;
     stream->backlog = 0;
     if (n < 0 && errno == EAGAIN)
-        end_line_if_abandoned(capture, stream, oldest_job);
+        jobq__stream_end_abandoned_line(stream, oldest_job);
     else
-        end_stream(capture, stream);
+        end_stream(stream);
     return false;
 }
-
-/* ---- ordering the dispatcher's output -------------------------------------------------------- */
 
 /* Finds out, without waiting, which of the children's pipes have data. The answers go into
  * capture->child_polls, and each child's oldest job just before the poll goes into
@@ -186,9 +71,9 @@ static bool poll_children(jobq__capture *capture)
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
 
-        capture->child_polls[i] =
-            (struct pollfd){.fd = is_from_dispatcher(stream) ? -1 : stream->fd, .events = POLLIN};
-        stream->oldest_job_at_child_poll = oldest_running(capture, stream);
+        capture->child_polls[i] = (struct pollfd){
+            .fd = jobq__stream_is_dispatcher(stream) ? -1 : stream->fd, .events = POLLIN};
+        stream->oldest_job_at_child_poll = jobq__stream_oldest_job(stream);
     }
     return poll(capture->child_polls, capture->count, 0) >= 0;
 }
@@ -205,8 +90,8 @@ static void measure_backlog_and_end_lines(jobq__capture *capture)
         if (capture->child_polls[i].fd < 0)
             continue;
         if (!(capture->child_polls[i].revents & POLLIN))
-            end_line_if_abandoned(capture, &capture->streams[i],
-                                  capture->streams[i].oldest_job_at_child_poll);
+            jobq__stream_end_abandoned_line(&capture->streams[i],
+                                            capture->streams[i].oldest_job_at_child_poll);
         else if (ioctl(capture->child_polls[i].fd, FIONREAD, &n) == 0)
             capture->streams[i].backlog = (size_t)n;
     }
@@ -225,8 +110,8 @@ static void end_abandoned_lines(jobq__capture *capture)
         return;
     for (size_t i = 0; i < capture->count; i++)
         if (capture->child_polls[i].fd >= 0 && !(capture->child_polls[i].revents & POLLIN))
-            end_line_if_abandoned(capture, &capture->streams[i],
-                                  capture->streams[i].oldest_job_at_child_poll);
+            jobq__stream_end_abandoned_line(&capture->streams[i],
+                                            capture->streams[i].oldest_job_at_child_poll);
 }
 
 static bool has_backlog(const jobq__capture *capture)
@@ -238,10 +123,9 @@ static bool has_backlog(const jobq__capture *capture)
 }
 
 /* Returns how long to leave the stream unread because its output is congested, or 0. */
-static int64_t read_delay_ms(const jobq__capture *capture, const jobq__stream *stream,
-                             int64_t now_ms)
+static int64_t read_delay_ms(const jobq__stream *stream, int64_t now_ms)
 {
-    return stream->fd < 0 ? 0 : jobq__output_wait_ms(output_for(capture, stream), now_ms);
+    return stream->fd < 0 ? 0 : jobq__output_wait_ms(jobq__stream_output(stream), now_ms);
 }
 
 /* Forwards the dispatcher's deferred output, unless a child still has a backlog. */
@@ -257,17 +141,15 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
         if (stream->fd < 0 || stream->deferred.n == 0)
             continue;
-        if (read_delay_ms(capture, stream, now_ms) > 0) {
+        if (read_delay_ms(stream, now_ms) > 0) {
             has_deferred = true;
             continue;
         }
-        add_lines(capture, stream, stream->deferred.p, stream->deferred.n);
+        jobq__stream_forward(stream, stream->deferred.p, stream->deferred.n);
         jobq__buf_reset(&stream->deferred);
     }
     capture->has_deferred = has_deferred;
 }
-
-/* ---- polling --------------------------------------------------------------------------------- */
 
 static struct pollfd output_poll(const jobq__output *out)
 {
@@ -286,17 +168,17 @@ static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t n
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
-        const int64_t delay_ms = read_delay_ms(capture, stream, now_ms);
+        const int64_t delay_ms = read_delay_ms(stream, now_ms);
 
         capture->polls[JOBQ__CALLER_FDS + i] = (struct pollfd){
             .fd = delay_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
-        stream->oldest_job_at_poll = oldest_running(capture, stream);
+        stream->oldest_job_at_poll = jobq__stream_oldest_job(stream);
         if (delay_ms && delay_ms < wait_ms)
             wait_ms = delay_ms;
     }
-    output_polls[0] = output_poll(&capture->logger->out);
-    output_polls[1] = output_poll(&capture->logger->err);
-    output_polls[2] = output_poll(&capture->logger->children);
+    output_polls[0] = output_poll(&capture->logger->to.out);
+    output_polls[1] = output_poll(&capture->logger->to.err);
+    output_polls[2] = output_poll(&capture->logger->to.children);
     return wait_ms;
 }
 
@@ -309,11 +191,11 @@ static bool read_if_ready(jobq__capture *capture, size_t i)
     if (polled->fd < 0)
         return false;
     if (!polled->revents) { /* the pipe is empty */
-        end_line_if_abandoned(capture, stream, stream->oldest_job_at_poll);
+        jobq__stream_end_abandoned_line(stream, stream->oldest_job_at_poll);
         return false;
     }
-    if (!is_from_dispatcher(stream) && !stream->is_stderr)
-        update_job_id(capture, stream);
+    if (!jobq__stream_is_dispatcher(stream) && !stream->is_stderr)
+        jobq__stream_update_job_id(stream);
     return read_stream(capture, stream, stream->oldest_job_at_poll);
 }
 
@@ -323,13 +205,13 @@ static bool read_streams(jobq__capture *capture)
     bool dispatcher_wrote = false, child_wrote = false;
 
     for (size_t i = 0; i < capture->count; i++)
-        if (is_from_dispatcher(&capture->streams[i]))
+        if (jobq__stream_is_dispatcher(&capture->streams[i]))
             dispatcher_wrote |= read_if_ready(capture, i);
     if (dispatcher_wrote)
         measure_backlog_and_end_lines(capture);
 
     for (size_t i = 0; i < capture->count; i++)
-        if (!is_from_dispatcher(&capture->streams[i]))
+        if (!jobq__stream_is_dispatcher(&capture->streams[i]))
             child_wrote |= read_if_ready(capture, i);
     return dispatcher_wrote || child_wrote;
 }
@@ -346,7 +228,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     received = read_streams(capture);
     now_ms = jobq__clock_mono_ms();
     forward_deferred(capture, now_ms);
-    jobq__logger_flush(capture->logger, now_ms);
+    jobq__destinations_flush(&capture->logger->to, now_ms);
     return received;
 }
 
@@ -376,6 +258,6 @@ void jobq__capture_finish(jobq__capture *capture)
         received = poll_streams(capture, no_fds, received ? 0 : FINISH_POLL_MS);
     for (size_t i = 0; i < capture->count; i++)
         if (capture->streams[i].fd >= 0)
-            jobq__stream_end_line(capture, &capture->streams[i]);
+            jobq__stream_end_line(&capture->streams[i]);
     jobq__streams_close_all(capture);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The internals of the log of a worker. logger.c decides what to log and where. A formatter, either
- * text.c or json.c, builds each message in logger->line, and logger.c writes it out. The interface
- * for other modules is in logger.h.
+ * The internals of the log of a worker. logger.c and job_lines.c decide what to log. A formatter,
+ * either text.c or json.c, builds each message in logger->line, and they write it out. The
+ * interface for other modules is in logger.h.
  */
 #ifndef JOBQ_WORKER_LOG_FORMATTER_H
 #define JOBQ_WORKER_LOG_FORMATTER_H
@@ -53,19 +53,7 @@ struct jobq__logger {
     int mode; /* JOBQ__LOG_* */
     const jobq__log_formatter *formatter;
 
-    /* The buffered destinations of the worker's log, of stderr, and of what the child processes,
-     * which run the handlers, print to stdout. */
-    jobq__output out, err, children;
-    /* Write through these pointers, which normally point to `err` and `children`. If two
-     * destinations are the same file, they must share a buffer, or their lines would be mixed.
-     * After 2>&1, for example, err_writer points to `out`. */
-    jobq__output *err_writer, *children_writer;
-
-    /* The process that logs the jobs (the dispatcher) sends its lines to its parent (the master).
-     * While it does, `relayed` is set and `out` and `err` are pipes. The original outputs are saved
-     * here, and are used again if the master dies. */
-    jobq__output direct_out, direct_err;
-    bool relayed;
+    jobq__destinations to; /* where lines go */
 
     jobq__buf line; /* the message being formatted; empty between messages */
     /* The local time as text, cached for the second in which it was formatted. */
@@ -100,9 +88,21 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, co
 /* Appends the notice that `dropped` lines could not be written. This is a callback for output.c. */
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped);
 
-/* ---- logger.c -------------------------------------------------------------------------------- */
+/* ---- for logger.c and job_lines.c ------------------------------------------------------------ */
 
-/* Flushes the buffers of all three destinations. `mono_ms` is the current monotonic time. */
-void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms);
+static inline bool jobq__logger_is_enabled(const jobq__logger *logger)
+{
+    return logger && logger->mode != JOBQ__LOG_QUIET;
+}
+
+/* Moves logger->line into the buffer of `out`. */
+static inline void jobq__logger_write_line(jobq__logger *logger, jobq__output *out)
+{
+    jobq__output_line(out, jobq__buf_text(&logger->line), logger->line.n);
+    jobq__buf_reset(&logger->line);
+}
+
+/* Logs the summaries of the current window, and starts the next one. */
+void jobq__logger_end_window(jobq__logger *logger, int64_t mono_ms);
 
 #endif

@@ -178,7 +178,7 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, co
         end_object(logger);
         jobq__buf_addc(&logger->line, '\n');
         if (!logger->line.failed)
-            jobq__output_forward(&logger->out, logger->line.p, logger->line.n);
+            jobq__output_forward(&logger->to.out, logger->line.p, logger->line.n);
         jobq__buf_reset(&logger->line);
         p += length;
         n -= length;

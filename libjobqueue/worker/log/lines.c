@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Splits a byte stream into lines. capture.c passes each process's output through it, so that the
- * output of different processes is never mixed within a line.
+ * Splits a byte stream into lines. line_stream.c passes each process's output through it, so that
+ * the output of different processes is never mixed within a line.
  */
 #include "worker/log/lines.h"
 

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's log: a line per job, a summary per second at high rates, or JSON (see
- * doc/operations/logging.md). output.c does the buffering and writing.
- *
- * In a worker with child processes, the dispatcher (the process that fetches and acknowledges jobs)
- * logs them. It relays its lines through pipes to its parent, the master, which writes them to the
- * destination. A `delivery` describes one reserved job.
+ * Opens a worker's log, and writes the messages about the worker itself: its start and stop,
+ * pauses, errors and warnings (see doc/operations/logging.md). Each message is built in
+ * logger->line and then written. job_lines.c logs the jobs.
  */
 #include "worker/log/logger.h"
 
@@ -21,10 +18,6 @@
 #include "util/str.h"
 #include "worker/log/formatter.h"
 #include "worker/log/sink.h"
-
-enum { BUSY_LINES = 100 /* per second, before summarizing */, WINDOW_MS = 1000 };
-
-/* ---- destinations ---------------------------------------------------------------------------- */
 
 static const char *const modes[] = {
     [JOBQ__LOG_AUTO] = "auto", [JOBQ__LOG_JOBS] = "jobs",   [JOBQ__LOG_SUMMARY] = "summary",
@@ -45,12 +38,12 @@ static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
     logger->mode = JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_CALLBACK)
-        jobq__output_init_callback(&logger->out, sink->line, sink->user_data);
+        jobq__output_init_callback(&logger->to.out, sink->line, sink->user_data);
     else
-        jobq__output_init(&logger->out, sink->fd);
+        jobq__output_init(&logger->to.out, sink->fd);
 }
 
-/* Sets the mode and logger->out. The option `output` is either the name of a mode, which logs to
+/* Sets the mode and logger->to.out. The option `output` is either the name of a mode, which logs to
  * stdout, or the path of a log file. The supervisor of several pools has no worker. */
 static int open_destination(jobq__logger *logger)
 {
@@ -61,38 +54,11 @@ static int open_destination(jobq__logger *logger)
         return 0;
     }
     logger->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
-    jobq__output_init(&logger->out, STDOUT_FILENO);
+    jobq__output_init(&logger->to.out, STDOUT_FILENO);
     if (logger->mode >= 0)
         return 0;
     logger->mode = JOBQ__LOG_JOBS;
-    return jobq__output_open(&logger->out, output);
-}
-
-/* Whether both outputs are descriptors of the same file. A log file that was opened by its path
- * does not count, because rotation can replace it. */
-static bool can_share_writer(const jobq__output *a, const jobq__output *b)
-{
-    return a->identity.inode && a->identity.inode == b->identity.inode &&
-           a->identity.device == b->identity.device && !a->path && !b->path && !a->callback &&
-           !b->callback;
-}
-
-/* Outputs to the same file share a writer, so that long lines are not interleaved. */
-static void assign_writers(jobq__logger *logger)
-{
-    logger->children_writer =
-        can_share_writer(&logger->children, &logger->out) ? &logger->out : &logger->children;
-    if (can_share_writer(&logger->err, &logger->out))
-        logger->err_writer = &logger->out;
-    else if (can_share_writer(&logger->err, &logger->children))
-        logger->err_writer = logger->children_writer;
-    else
-        logger->err_writer = &logger->err;
-}
-
-void jobq__logger_share(jobq__logger *logger)
-{
-    logger->out.shared = logger->err.shared = logger->children.shared = true;
+    return jobq__output_open(&logger->to.out, output);
 }
 
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
@@ -103,8 +69,8 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
     if (!logger)
         return jobq__error_nomem();
     logger->worker = worker;
-    jobq__output_init(&logger->err, STDERR_FILENO);
-    jobq__output_init(&logger->children, STDOUT_FILENO);
+    jobq__output_init(&logger->to.err, STDERR_FILENO);
+    jobq__output_init(&logger->to.children, STDOUT_FILENO);
     rc = open_destination(logger);
     if (rc < 0) {
         jobq__free(logger);
@@ -113,10 +79,10 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
     logger->formatter =
         logger->mode == JOBQ__LOG_JSON ? &jobq__log_formatter_json : &jobq__log_formatter_text;
     if (logger->mode == JOBQ__LOG_JSON) {
-        logger->out.format_dropped = jobq__json_dropped;
-        logger->out.format_user_data = logger;
+        logger->to.out.format_dropped = jobq__json_dropped;
+        logger->to.out.format_user_data = logger;
     }
-    assign_writers(logger);
+    jobq__destinations_assign_writers(&logger->to);
     *out = logger;
     return 0;
 }
@@ -126,232 +92,40 @@ bool jobq__logger_is_json(const jobq__logger *logger)
     return logger->mode == JOBQ__LOG_JSON;
 }
 
-void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms)
-{
-    jobq__output_flush(&logger->out, mono_ms);
-    jobq__output_flush(&logger->err, mono_ms);
-    jobq__output_flush(&logger->children, mono_ms);
-}
-
-/* ---- relaying through the master ------------------------------------------------------------- */
-
-/* Saves `out` in `direct`, and makes it write to the pipe `fd` instead. */
-static void redirect_to_pipe(jobq__output *out, jobq__output *direct, int fd)
-{
-    *direct = *out;
-    jobq__output_init(out, fd);
-    out->format_dropped = direct->format_dropped;
-    out->format_user_data = direct->format_user_data;
-}
-
-void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
-{
-    /* A log callback is application code, which only the master may run. The dispatcher uses stdout
-     * instead if it has no pipes or the master dies. */
-    if (logger && logger->out.callback)
-        jobq__output_init(&logger->out, STDOUT_FILENO);
-    if (!logger || log_pipes[JOBQ__STDOUT_WRITE] < 0)
-        return;
-    redirect_to_pipe(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_WRITE]);
-    redirect_to_pipe(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_WRITE]);
-    logger->err_writer = &logger->err;
-    logger->relayed = true;
-}
-
-/* Reverses redirect_to_pipe after the master has died. So that no lines are lost, it takes over
- * what the master left unread in the pipe `fd`, and then what had not been sent yet. */
-static void restore_direct_output(jobq__output *out, const jobq__output *direct, int fd)
-{
-    jobq__output relayed = *out;
-    char bytes[4096];
-    ssize_t n;
-
-    *out = *direct;
-    out->dropped = relayed.dropped;
-    while ((n = read(fd, bytes, sizeof(bytes))) > 0)
-        jobq__output_forward(out, bytes, (size_t)n);
-    jobq__output_forward(out, relayed.pending.p + relayed.written,
-                         relayed.pending.n - relayed.written);
-    jobq__buf_free(&relayed.pending);
-}
-
-void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
-{
-    if (!logger || !logger->relayed)
-        return;
-    logger->relayed = false;
-    restore_direct_output(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_READ]);
-    restore_direct_output(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_READ]);
-    assign_writers(logger);
-}
-
-/* ---- lines about jobs ------------------------------------------------------------------------ */
-
-typedef struct {
-    const char *verb, *event; /* labels for text and JSON output */
-    bool is_problem;          /* always gets its own line, and never goes into a summary */
-} label;
-
-static const label outcomes[JOBQ_OUTCOMES] = {
-    [JOBQ_OUTCOME_DONE] = {"Processed", "processed", false},
-    [JOBQ_OUTCOME_TIMED_OUT] = {"Timed out", "timed_out", true},
-    [JOBQ_OUTCOME_CRASHED] = {"Crashed", "crashed", true},
-    [JOBQ_OUTCOME_LEASE_LOST] = {"Lease lost", "lease_lost", true},
-    [JOBQ_OUTCOME_RELEASED] = {"Released", "released", false},
-    [JOBQ_OUTCOME_STOPPED] = {"Requeued", "requeued", true},
-    [JOBQ_OUTCOME_SUSPENDED] = {"Suspended", "suspended", false},
-};
-
-static const label failed = {"Failed", "failed", true}; /* all other outcomes */
-static const label cancelled = {"Cancelled", "cancelled", true};
-/* The job has failed or was cancelled, and its next run rolls back its completed steps. */
-static const label undoing = {"Undoing", "undoing", true};
-static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
-static const label result_lost = {"Result lost", "result_lost", true};
-
-/* Chooses the label of a finished attempt. `status` is 0 if the store recorded the outcome, and
- * otherwise the error code. `disposition` is what the retry policy decided. */
-static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
-{
-    if (status == JOBQ_ELEASE)
-        return &outcomes[JOBQ_OUTCOME_LEASE_LOST];
-    if (status == JOBQ_EUNKNOWN)
-        return &outcome_unknown;
-    if (status != 0)
-        return &result_lost;
-
-    if (disposition->begins_undos)
-        return &undoing;
-    if (disposition->reason == JOBQ__REASON_CANCELLED)
-        return &cancelled;
-    if (outcome == JOBQ_OUTCOME_THROTTLED)
-        return &outcomes[JOBQ_OUTCOME_RELEASED];
-    return outcomes[outcome].verb ? &outcomes[outcome] : &failed;
-}
-
-static bool is_enabled(const jobq__logger *logger)
-{
-    return logger && logger->mode != JOBQ__LOG_QUIET;
-}
-
-static void write_line(jobq__logger *logger, jobq__output *out)
-{
-    jobq__output_line(out, jobq__buf_text(&logger->line), logger->line.n);
-    jobq__buf_reset(&logger->line);
-}
-
-static void write_line_now(jobq__logger *logger, jobq__output *out)
-{
-    write_line(logger, out);
-    jobq__output_flush(out, jobq__clock_mono_ms());
-}
-
-void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery)
-{
-    if (!is_enabled(logger) || logger->mode == JOBQ__LOG_SUMMARY)
-        return;
-    logger->formatter->processing(logger, delivery);
-    write_line(logger, &logger->out);
-}
-
-/* Counts the job, and returns true if it goes into the summary instead of its own line. */
-static bool add_to_summary(jobq__logger *logger, const label *kind)
-{
-    if (kind->is_problem)
-        return false;
-    logger->window_jobs++;
-    if (logger->mode == JOBQ__LOG_SUMMARY ||
-        (logger->mode == JOBQ__LOG_AUTO &&
-         (logger->last_window_was_busy || logger->window_jobs > BUSY_LINES))) {
-        if (kind == &outcomes[JOBQ_OUTCOME_RELEASED])
-            logger->summarized_released++;
-        else if (kind == &outcomes[JOBQ_OUTCOME_SUSPENDED])
-            logger->summarized_suspended++;
-        else
-            logger->summarized_done++;
-        return true;
-    }
-    return false;
-}
-
-void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
-                        const jobq__disposition *disposition, int64_t duration_ms,
-                        const jobq__job_error *job_error, int status)
-{
-    const label *kind = label_of(outcome, disposition, status);
-    jobq__log_attempt attempt = {.verb = kind->verb,
-                                 .event = kind->event,
-                                 .delivery = delivery,
-                                 .outcome = outcome,
-                                 .disposition = disposition,
-                                 .duration_ms = duration_ms,
-                                 .job_error = job_error,
-                                 .status = status};
-
-    if (!is_enabled(logger) || add_to_summary(logger, kind))
-        return;
-    /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
-    attempt.with_trace = job_error && kind->is_problem && outcome != JOBQ_OUTCOME_STOPPED &&
-                         !jobq__output_is_congested(&logger->out);
-    logger->formatter->ended(logger, &attempt);
-    write_line(logger, &logger->out);
-}
-
-/* Logs a line such as "Processed: 950 more jobs in 1.0 s". It says "more" if some jobs of that
- * second had their own lines. Each outcome has its own summary, so that a job that keeps releasing
- * itself does not look like progress. */
-static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int64_t span_ms)
-{
-    const int64_t total =
-        logger->summarized_done + logger->summarized_released + logger->summarized_suspended;
-
-    if (n == 0)
-        return;
-    jobq__text_timestamp(logger);
-    jobq__buf_addf(&logger->line, "%s: %lld %sjob%s in %.1f s", kind->verb, (long long)n,
-                   total < logger->window_jobs ? "more " : "", jobq__plural(n),
-                   (double)(span_ms < 1 ? 1 : span_ms) / 1000);
-    write_line(logger, &logger->out);
-}
-
-/* Logs the summaries of the current one-second window, and starts the next window. */
-static void end_window(jobq__logger *logger, int64_t mono_ms)
-{
-    const int64_t span_ms = mono_ms - logger->window_start_ms;
-
-    log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized_done, span_ms);
-    log_summary(logger, &outcomes[JOBQ_OUTCOME_RELEASED], logger->summarized_released, span_ms);
-    log_summary(logger, &outcomes[JOBQ_OUTCOME_SUSPENDED], logger->summarized_suspended, span_ms);
-    logger->last_window_was_busy = logger->window_jobs > BUSY_LINES;
-    logger->summarized_done = logger->summarized_released = logger->summarized_suspended = 0;
-    logger->window_jobs = 0;
-    logger->window_start_ms = mono_ms;
-}
-
-void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms)
-{
-    if (!logger)
-        return;
-    if (logger->window_start_ms == 0)
-        logger->window_start_ms = mono_ms;
-    if (mono_ms - logger->window_start_ms >= WINDOW_MS)
-        end_window(logger, mono_ms);
-    jobq__logger_flush(logger, mono_ms);
-}
-
 void jobq__logger_free(jobq__logger *logger)
 {
     if (!logger)
         return;
-    end_window(logger, jobq__clock_mono_ms());
-    jobq__output_close(&logger->out);
-    jobq__output_close(&logger->err);
-    jobq__output_close(&logger->children);
+    jobq__logger_end_window(logger, jobq__clock_mono_ms());
+    jobq__output_close(&logger->to.out);
+    jobq__output_close(&logger->to.err);
+    jobq__output_close(&logger->to.children);
     jobq__buf_free(&logger->line);
     jobq__free(logger);
 }
 
-/* ---- lines about the worker ------------------------------------------------------------------ */
+void jobq__logger_share(jobq__logger *logger)
+{
+    logger->to.out.shared = logger->to.err.shared = logger->to.children.shared = true;
+}
+
+void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    if (logger)
+        jobq__destinations_relay(&logger->to, log_pipes);
+}
+
+void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    if (logger)
+        jobq__destinations_unrelay(&logger->to, log_pipes);
+}
+
+static void write_line_now(jobq__logger *logger, jobq__output *out)
+{
+    jobq__logger_write_line(logger, out);
+    jobq__output_flush(out, jobq__clock_mono_ms());
+}
 
 static void log_unknown_queue(void *user_data, const char *message)
 {
@@ -361,7 +135,7 @@ static void log_unknown_queue(void *user_data, const char *message)
 /* Logs a note for each of the worker's queues that the store does not know, as it may be a typo. */
 void jobq__logger_check_queues(jobq__logger *logger)
 {
-    if (!is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
+    if (!jobq__logger_is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
         return;
     /* The restart mark is read from the store when the worker is created. If it is unknown, the
      * store was unreachable, so do not wait for it again. */
@@ -394,10 +168,10 @@ static void note_unserved_queue(jobq__logger *logger)
 
 void jobq__logger_starting(jobq__logger *logger)
 {
-    if (!is_enabled(logger))
+    if (!jobq__logger_is_enabled(logger))
         return;
     logger->formatter->starting(logger);
-    write_line_now(logger, &logger->out);
+    write_line_now(logger, &logger->to.out);
     note_unserved_queue(logger);
 }
 
@@ -418,7 +192,7 @@ static void log_to_stderr(jobq__logger *logger, const char *prefix,
     format_message(&logger->line, fmt, ap);
     jobq__text_error(&logger->line, job_error);
     jobq__text_trace(&logger->line, job_error);
-    write_line_now(logger, logger->err_writer);
+    write_line_now(logger, logger->to.err_writer);
 }
 
 void jobq__logger_error(jobq__logger *logger, const char *fmt, ...)
@@ -463,13 +237,13 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
     jobq__buf text = {0};
     va_list ap;
 
-    if (!is_enabled(logger))
+    if (!jobq__logger_is_enabled(logger))
         return;
     va_start(ap, fmt);
     format_message(&text, fmt, ap);
     va_end(ap);
     logger->formatter->info(logger, jobq__buf_text(&text));
-    write_line_now(logger, &logger->out);
+    write_line_now(logger, &logger->to.out);
     jobq__buf_free(&text);
 }
 
@@ -483,16 +257,16 @@ void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)
 {
-    if (!is_enabled(logger))
+    if (!jobq__logger_is_enabled(logger))
         return;
     logger->formatter->paused(logger, paused, queue);
-    write_line_now(logger, &logger->out);
+    write_line_now(logger, &logger->to.out);
 }
 
 void jobq__logger_stopping(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
-    if (!is_enabled(logger))
+    if (!jobq__logger_is_enabled(logger))
         return;
     logger->formatter->stopping(logger, reason, jobs_run, code);
-    write_line_now(logger, &logger->out);
+    write_line_now(logger, &logger->to.out);
 }

@@ -9,6 +9,7 @@
 #define JOBQ_WORKER_LOG_LOGGER_H
 
 #include "worker/common/worker_state.h"
+#include "worker/log/destinations.h"
 
 typedef struct jobq__logger jobq__logger;
 
@@ -65,15 +66,6 @@ void jobq__logger_exception(jobq__logger *logger, const jobq__job_error *job_err
 
 /* A worker's parent process, the master, writes the output of all its other processes, which it
  * receives through pipes. The dispatcher is the process that fetches jobs and logs them. */
-
-/* Indexes into the descriptors of the two pipes that carry a process's output to the master. */
-enum {
-    JOBQ__STDOUT_READ,
-    JOBQ__STDOUT_WRITE,
-    JOBQ__STDERR_READ,
-    JOBQ__STDERR_WRITE,
-    JOBQ__PIPE_ENDS
-};
 
 /* Makes the dispatcher's logger write to its pipes. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);

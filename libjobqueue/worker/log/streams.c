@@ -48,15 +48,6 @@ int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger, jobq__ca
     return 0;
 }
 
-void jobq__stream_close(jobq__stream *stream)
-{
-    close(stream->fd);
-    stream->fd = -1;
-    stream->backlog = 0;
-    jobq__lines_free(&stream->lines);
-    jobq__buf_free(&stream->deferred);
-}
-
 void jobq__streams_close_all(jobq__capture *capture)
 {
     for (size_t i = 0; i < capture->count; i++)
@@ -130,7 +121,7 @@ static jobq__stream *allocate_stream(jobq__capture *capture)
             oldest = stream;
     }
     if (oldest) {
-        jobq__stream_end_line(capture, oldest);
+        jobq__stream_end_line(oldest);
         jobq__stream_close(oldest);
     }
     return oldest;
@@ -146,7 +137,10 @@ static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slo
     }
     *stream = (jobq__stream){.fd = fd,
                              .pid = pid,
-                             .slot = slot,
+                             .slot = slot == JOBQ__CAPTURE_DISPATCHER
+                                         ? NULL
+                                         : jobq__slot_at(capture->shared, (uint32_t)slot),
+                             .logger = capture->logger,
                              .is_stderr = is_stderr,
                              .sequence = capture->next_sequence++};
 }

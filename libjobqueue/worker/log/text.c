@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Formats the worker's log lines for people; json.c is the alternative. logger.c decides what to
+ * Formats the worker's log lines for people; json.c is the alternative. The logger decides what to
  * log, and calls these functions through jobq__log_formatter_text. A job's `disposition` is what
  * the retry policy has decided for it.
  *

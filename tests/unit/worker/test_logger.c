@@ -46,9 +46,9 @@ static void set_up(fixture *f, const char *output)
     strcpy(f->control_block.worker_id, "host:1:abc");
     assert_ok(jobq__logger_new(&f->worker, &f->logger));
     assert_int_equal(pipe2(f->pipe, O_CLOEXEC), 0);
-    jobq__output_init(&f->logger->out, f->pipe[1]);
-    jobq__output_init(&f->logger->err, f->pipe[1]);
-    f->logger->err_writer = &f->logger->err;
+    jobq__output_init(&f->logger->to.out, f->pipe[1]);
+    jobq__output_init(&f->logger->to.err, f->pipe[1]);
+    f->logger->to.err_writer = &f->logger->to.err;
     strcpy(f->delivery.id, "id-1");
     strcpy(f->delivery.name, "invoice.send");
     f->delivery.name_n = (uint16_t)strlen(f->delivery.name);
@@ -347,9 +347,9 @@ static void drops_lines_when_pipe_is_full(void **state)
     set_up(&f, "jobs");
     for (int i = 0; i < 20000; i++) {
         log_case(&f, &lines[0]);
-        jobq__output_flush(&f.logger->out, i);
+        jobq__output_flush(&f.logger->to.out, i);
     }
-    assert_true(f.logger->out.dropped > 1000);
+    assert_true(f.logger->to.out.dropped > 1000);
     read_all(&f);
     log_case(&f, &lines[0]);
     read_all(&f);
@@ -381,13 +381,13 @@ static void keeps_lines_while_disk_is_full(void **state)
 
     (void)state;
     set_up(&f, "jobs");
-    jobq__output_init(&f.logger->out, fd);
+    jobq__output_init(&f.logger->to.out, fd);
     for (int i = 0; i < 7; i++) {
         log_case(&f, &lines[0]);
         jobq__logger_tick(f.logger, i + 1);
     }
-    assert_false(jobq__output_is_pending(&f.logger->out)); /* or the master's poll would spin */
-    f.logger->out.fd = f.pipe[1];
+    assert_false(jobq__output_is_pending(&f.logger->to.out)); /* or the master's poll would spin */
+    f.logger->to.out.fd = f.pipe[1];
     log_case(&f, &lines[0]);
     read_all(&f);
     assert_int_equal(count_occurrences(f.text, "Processed: "), 8);

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A "stream" is the pipe through which a worker's master process reads the stdout or stderr of
+ * another process: a child, which runs jobs, or the dispatcher, which logs their results. capture.c
+ * reads the pipes, and the functions here pass the text on in whole lines.
+ */
+#ifndef JOBQ_WORKER_LOG_LINE_STREAM_H
+#define JOBQ_WORKER_LOG_LINE_STREAM_H
+
+#include "worker/log/formatter.h"
+#include "worker/log/lines.h"
+
+typedef struct {
+    int fd;               /* -1 = unused entry */
+    pid_t pid;            /* of the process that writes to it */
+    jobq__slot *slot;     /* the child's shared memory, or NULL for the dispatcher */
+    jobq__logger *logger; /* receives the lines */
+    bool is_stderr;       /* otherwise stdout */
+    bool exited;          /* the process has exited, but its subprocesses may still write */
+    uint64_t sequence;    /* creation order; a full table evicts its oldest `exited` stream */
+
+    /* If a job prints "50%" without a newline, the master adds one when that job has ended and the
+     * pipe is empty. To notice the end, it notes the serial number of the child's oldest running
+     * job (0 = none) after each read, and compares it with the number before each poll(). */
+    uint64_t oldest_job_at_poll;       /* before the poll() of jobq__capture.polls */
+    uint64_t oldest_job_at_child_poll; /* before the poll() of jobq__capture.child_polls */
+    uint64_t partial_line_job;         /* after the last read */
+
+    /* A job's output should precede the dispatcher's line about its result. When the dispatcher
+     * writes, the bytes then in a child's pipe become its backlog, and are forwarded first. */
+    size_t backlog;
+    char job_id[JOBQ_ID_SIZE]; /* for the JSON log: the job that wrote the latest data, or "" */
+    jobq__lines lines;         /* buffers the text after the last newline */
+    jobq__buf deferred;        /* the dispatcher's text, held until no child has a backlog */
+} jobq__stream;
+
+static inline bool jobq__stream_is_dispatcher(const jobq__stream *stream)
+{
+    return stream->slot == NULL;
+}
+
+static inline jobq__output *jobq__stream_output(const jobq__stream *stream)
+{
+    if (stream->is_stderr)
+        return stream->logger->to.err_writer;
+    return jobq__stream_is_dispatcher(stream) ? &stream->logger->to.out
+                                              : stream->logger->to.children_writer;
+}
+
+/* Returns the serial number of the child's oldest running job, or 0 if there is none. Later jobs
+ * have higher numbers. */
+static inline uint64_t jobq__stream_oldest_job(const jobq__stream *stream)
+{
+    if (stream->exited || jobq__stream_is_dispatcher(stream))
+        return 0;
+    return jobq__slot_oldest(stream->slot);
+}
+
+/* Writes the complete lines among the n bytes to the stream's output, and buffers the rest. */
+void jobq__stream_forward(jobq__stream *stream, const char *p, size_t n);
+/* Forwards the buffered rest, if any, as a line of its own. */
+void jobq__stream_end_line(jobq__stream *stream);
+/* Does so only if the job that printed it has ended. Call this when the pipe is empty, with the
+ * result that jobq__stream_oldest_job() had before the pipe was found empty. */
+void jobq__stream_end_abandoned_line(jobq__stream *stream, uint64_t oldest_job);
+/* Sets job_id. Call this before each read of a child's stdout. */
+void jobq__stream_update_job_id(jobq__stream *stream);
+/* Closes the pipe, discards its buffered text, and marks the entry as unused. */
+void jobq__stream_close(jobq__stream *stream);
+
+#endif
