@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides what the supervisor (the top process of the `work` command) does when the process of a
+ * pool, a worker with its own queues and options, has exited. The main rules are:
+ *
+ * - A normal exit, or one for a restart request, starts the pool again.
+ * - A failure during the command's startup stops all pools.
+ * - A later failure starts the pool again after 1, 2, 4 and then 8 seconds.
+ *
+ * If no pools are configured, the single worker is the "unnamed" pool. The "service manager" is
+ * whatever has started the command, such as systemd.
+ */
+#include "worker/pools/exit_policy.h"
+
+#include "util/str.h"
+
+enum {
+    RETRY_FIRST_MS = 1000,
+    RETRY_MAX_MS = 8000,
+    STABLE_MS = 30000, /* a failure after running for so long begins a new backoff */
+    EXIT_USAGE = 2
+};
+
+/* Whether the command should now exit with this pool's exit code. That applies only to the unnamed
+ * pool: when a single worker exits, the service manager decides what follows, as it would without a
+ * supervisor. But while replaced processes are still finishing jobs, the command cannot exit, so
+ * the pool is restarted like a named one. */
+bool jobq__pool_ends_command(const jobq__pool *pool, bool has_processes)
+{
+    return jobq__pool_is_unnamed(pool) && !has_processes && pool->exit_code != JOBQ__NO_EXIT_CODE;
+}
+
+/* Stops all pools because of a problem with one, and makes the command exit with `code`. */
+static jobq__exit_decision fail_command(const jobq__exit_context *context, const jobq__pool *pool,
+                                        const char *problem, const char *cause, int code)
+{
+    jobq__logger_error(context->logger, "%s %s: %s; stopping all pools", pool->label, problem,
+                       cause);
+    return (jobq__exit_decision){.stop_all_pools = true, .exit_code = code};
+}
+
+/* Logs that a pool's process has failed or could not be started, and decides what follows. */
+jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
+                                      const char *cause, int code)
+{
+    const int64_t doubled_ms = pool->backoff_ms ? 2 * pool->backoff_ms : RETRY_FIRST_MS;
+    const bool is_first_usage_error = code == EXIT_USAGE && context->is_first_process;
+    jobq__exit_decision decision = {0};
+
+    pool->exit_code = code;
+    /* With --reload, the next edit may fix the failure. The exception is a usage error of the very
+     * first process, which probably comes from the command line. */
+    if (context->is_reload_mode && !is_first_usage_error) {
+        jobq__logger_error(context->logger, "%s: %s; waiting for a file change", pool->label,
+                           cause);
+        jobq__pool_reset(pool, JOBQ__AT_NEXT_RESTART);
+    } else if (jobq__pool_ends_command(pool, context->has_processes)) {
+        /* the supervisor then stops the command */
+        jobq__logger_error(context->logger, "%s: %s", pool->label, cause);
+    } else if (pool->in_first_startup) {
+        decision = fail_command(context, pool, "cannot start", cause, code);
+    } else {
+        pool->backoff_ms = jobq__min(doubled_ms, RETRY_MAX_MS);
+        pool->start_at_ms = context->now_ms + pool->backoff_ms;
+        jobq__logger_error(context->logger, "%s: %s; starting it again in %d s", pool->label, cause,
+                           (int)(pool->backoff_ms / 1000));
+    }
+    return decision;
+}
+
+/* Decides whether and when a pool whose current process has exited starts again. */
+jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
+                                      const jobq__pool_process *process, int code)
+{
+    const int64_t flags = process->subprocess.flags;
+    const bool worker_started = jobq__pool_process_has_loaded(process);
+    jobq__exit_decision decision = {0};
+    char cause[96];
+
+    jobq__format(cause, sizeof(cause), "process %d exited with code %d%s",
+                 (int)process->subprocess.pid, code,
+                 worker_started ? "" : " before its worker started");
+    jobq__pool_reset(pool, JOBQ__NOT_SCHEDULED);
+    if (worker_started && (code == 0 || context->now_ms - process->started_ms >= STABLE_MS))
+        pool->backoff_ms = 0;
+
+    if (process->restarting) {
+        pool->start_at_ms = context->now_ms;
+    } else if (flags & JOBQ__REPORT_NO_STORE) {
+        /* The store's password may have changed. A new process would inherit the supervisor's old
+         * environment, so the service manager must start the whole command again. */
+        decision = fail_command(context, pool, "cannot use the store", cause, code);
+    } else if (!worker_started || (code != 0 && pool->in_first_startup)) {
+        decision = jobq__pool_failed(context, pool, cause, code ? code : 1);
+    } else if (flags & JOBQ__REPORT_FINITE) {
+        /* The worker was meant to end, as with --stop-when-empty, so it is not restarted. */
+        pool->in_first_startup = false;
+        if (code != 0)
+            jobq__logger_error(context->logger, "%s: %s", pool->label, cause);
+        decision.exit_code = code;
+    } else if (code != 0) {
+        decision = jobq__pool_failed(context, pool, cause, code);
+    } else {
+        /* A normal exit, as at max_jobs. The pool restarts, but at most once a second. */
+        pool->exit_code = 0;
+        pool->start_at_ms = process->started_ms + RETRY_FIRST_MS;
+    }
+    return decision;
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides what the supervisor (the top process of the `work` command) does when a pool's process
+ * has exited or could not be started.
+ */
+#ifndef JOBQ_WORKER_POOLS_EXIT_POLICY_H
+#define JOBQ_WORKER_POOLS_EXIT_POLICY_H
+
+#include "worker/pools/pool_table.h"
+
+typedef struct {
+    jobq__logger *logger;
+    int64_t now_ms;
+    bool is_reload_mode;   /* --reload */
+    bool is_first_process; /* the command has started at most one process so far */
+    bool has_processes;    /* other processes are still running */
+} jobq__exit_context;
+
+/* What the exit means for the whole command. */
+typedef struct {
+    bool stop_all_pools;
+    int exit_code; /* with which the command should eventually exit */
+} jobq__exit_decision;
+
+/* These log a failure, and set when the pool starts again, if at all. `code` is an exit code. */
+jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
+                                      const jobq__pool_process *process, int code);
+jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
+                                      const char *cause, int code);
+
+/* Whether the command should now exit with pool->exit_code, because its only worker has ended. */
+bool jobq__pool_ends_command(const jobq__pool *pool, bool has_processes);
+
+#endif

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Adds, removes and restarts the supervisor's pools (workers with their own queues and options). A
+ * deployment can change which pools are configured. An entry with an empty name is unused. This
+ * file only sets when a pool's next process is due, and supervisor.c starts it.
+ */
+#include "worker/pools/pool_table.h"
+
+#include <signal.h>
+
+#include "util/rng.h"
+#include "util/str.h"
+
+void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms)
+{
+    if (pool->current)
+        pool->current->pool = NULL;
+    pool->current = NULL;
+    pool->start_at_ms = start_at_ms;
+    pool->exit_code = JOBQ__NO_EXIT_CODE;
+}
+
+static jobq__pool *find_pool(jobq__pool *pools, const char *name)
+{
+    for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++)
+        if (strcmp(pool->name, name) == 0)
+            return pool;
+    return NULL;
+}
+
+void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
+                          bool is_first_startup)
+{
+    for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
+        jobq__pool added = {
+            .start_at_ms = now_ms,
+            .exit_code = JOBQ__NO_EXIT_CODE,
+            .instance = (uint32_t)jobq__rng_u64(),
+            .seen_restarts = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
+            .in_first_startup = is_first_startup};
+        jobq__pool *unused = find_pool(pools, "");
+
+        jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
+        if (jobq__pool_is_unnamed(&added))
+            jobq__format(added.label, sizeof(added.label), "the worker");
+        else
+            jobq__format(added.label, sizeof(added.label), "pool \"%s\"", added.name);
+        if (unused && !find_pool(pools, added.name))
+            *unused = added;
+        names += names[n] == ' ' ? n + 1 : n;
+    }
+}
+
+/* Stops and forgets the pools that are not in `names`, a list separated by spaces. */
+void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger *logger)
+{
+    for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {
+        if (!pool->name[0] || jobq__str_list_contains(names, pool->name, strlen(pool->name)))
+            continue;
+        if (!jobq__pool_is_unnamed(pool))
+            jobq__logger_note(logger, "stopping %s, which is no longer configured", pool->label);
+        if (pool->current)
+            jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
+        jobq__pool_reset(pool, JOBQ__NOT_SCHEDULED);
+        *pool = (jobq__pool){0};
+    }
+}
+
+/* Restarts the running pools, and makes the waiting ones start now. To a worker, SIGHUP means
+ * "finish the running jobs and exit for a restart". */
+void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms)
+{
+    for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {
+        if (pool->current) {
+            pool->current->restarting = true;
+            jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
+        } else if (pool->start_at_ms != JOBQ__NOT_SCHEDULED) {
+            jobq__pool_reset(pool, now_ms);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The supervisor's records of its pools. A pool is a worker with its own queues and options, for
+ * which the supervisor keeps one process running. The table `pools` is an array of JOBQ__POOLS_MAX
+ * entries, and `names` is a list separated by spaces.
+ */
+#ifndef JOBQ_WORKER_POOLS_POOL_TABLE_H
+#define JOBQ_WORKER_POOLS_POOL_TABLE_H
+
+#include <string.h>
+
+#include "worker/log/logger.h"
+#include "worker/pools/subprocess.h"
+
+enum { JOBQ__POOL_LABEL_SIZE = JOBQ__POOL_NAME_SIZE + 8, JOBQ__NO_EXIT_CODE = -1 };
+
+/* Special values of start_at_ms. */
+#define JOBQ__NOT_SCHEDULED 0
+#define JOBQ__AT_NEXT_RESTART INT64_MAX /* it waits for a restart, as after a file change */
+
+/* A running worker process. During a rolling restart, a pool has several. */
+typedef struct jobq__pool_process {
+    struct jobq__pool_process *next;
+    jobq__subprocess subprocess;
+    struct jobq__pool *pool; /* NULL unless it is a pool's current process */
+    char label[JOBQ__POOL_LABEL_SIZE];
+    int64_t number; /* in the order of starting, from 1 */
+    int64_t started_ms;
+    bool restarting; /* it exits because of a restart request */
+} jobq__pool_process;
+
+typedef struct jobq__pool {
+    char name[JOBQ__POOL_NAME_SIZE];   /* empty = unused entry */
+    char label[JOBQ__POOL_LABEL_SIZE]; /* for messages */
+    jobq__pool_process *current;       /* its process, not counting replaced ones; or NULL */
+    int64_t start_at_ms;               /* when its next process starts */
+    int64_t backoff_ms;                /* the latest backoff */
+    /* How its last process has ended. It is JOBQ__NO_EXIT_CODE while a process runs, and after
+     * an exit that must not end the command, such as one for a restart. */
+    int exit_code;
+    jobq_restart_mark seen_restarts; /* restart requests that its next process must ignore */
+    /* A part of the worker id that all its processes share, so that a paused worker stays paused
+     * after a restart. */
+    uint32_t instance;
+    bool in_first_startup; /* it was started with the command, and has not become ready yet */
+} jobq__pool;
+
+/* If no pools are configured, the single worker is treated as a pool without a name. */
+static inline bool jobq__pool_is_unnamed(const jobq__pool *pool)
+{
+    return strcmp(pool->name, JOBQ__UNNAMED_POOL) == 0;
+}
+
+/* A process sends its first report when it has loaded the application. */
+static inline bool jobq__pool_process_has_loaded(const jobq__pool_process *process)
+{
+    return process->subprocess.flags != 0;
+}
+
+/* Makes the pool forget its process and exit code, and sets when its next process starts. A process
+ * that is still running is left to finish. */
+void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms);
+
+/* Adds the listed pools that are missing, to start at now_ms. */
+void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
+                          bool is_first_startup);
+/* Stops and forgets the pools that are not listed. */
+void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger *logger);
+/* Restarts the running pools, and makes the waiting ones start now. */
+void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms);
+
+#endif
