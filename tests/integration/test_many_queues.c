@@ -15,12 +15,12 @@
 #include "worker/prepare.h"
 #include "worker/scheduler/active.h"
 #include "worker/scheduler/backlogs.h"
-#include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/exchange.h"
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/long_wait.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/rounds.h"
 #include "worker/scheduler/scheduler.h"
 
@@ -229,8 +229,8 @@ static void test_long_wait_check_takes_few_calls_per_round(void **state)
 static void test_paused_queues_get_few_rounds_at_a_time(void **state)
 {
     (void)state;
-    memset(scheduler->control->paused, true, 100);
-    jobq__active_set_pauses(scheduler, scheduler->control->paused);
+    memset(scheduler->pauses->paused, true, 100);
+    jobq__active_set_pauses(scheduler, scheduler->pauses->paused);
     jobq__rounds_run_due(scheduler);
     assert_int_not_equal(scheduler->coordination->queues[7].round_ended_mono_ms, 0);
     assert_int_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);

@@ -9,13 +9,12 @@
 #ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
 #define JOBQ_WORKER_SCHEDULER_CONTROL_H
 
-#include "core/pauses.h"
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__control {
-    /* The latest control version that the store has returned, and the versions at which pauses and
-     * cancellations were last read. A difference means unread requests. Each starts at -1. */
-    int64_t seen_version, pauses_version, cancels_version;
+    /* The latest control version that the store has returned, and the versions at which requests
+     * and cancellations were last read. A difference means unread requests. Each starts at -1. */
+    int64_t seen_version, applied_version, cancels_version;
     /* When the store last returned the version, and when a change was last read (monotonic). */
     int64_t version_seen_ms, last_change_read_ms;
     bool change_reported; /* the store has woken the idle worker because of a request */
@@ -28,14 +27,6 @@ typedef struct jobq__control {
     /* The control version of the latest restart request that names this worker or one of its
      * queues, or 0 if there is none. */
     int64_t targeted_restart_version;
-    jobq__worker_requests requests; /* to pause or stop this worker or its host */
-
-    bool is_worker_paused; /* all queues then count as paused, and no `failed` callback runs */
-    /* Per queue: the end of its own pause on the store's clock, 0 (until resumed) or
-     * JOBQ__NOT_PAUSED. */
-    int64_t *queue_paused_until_ms;
-    bool *paused; /* per queue: its own pause or the worker's is in effect */
-    size_t unpaused_queue_count;
 
     jobq_batch batch; /* memory for the store's replies */
 } jobq__control;
@@ -43,8 +34,6 @@ typedef struct jobq__control {
 /* Sets up scheduler->control. Returns 0 or JOBQ_ENOMEM. */
 int jobq__control_init(jobq__scheduler *scheduler);
 void jobq__control_free(jobq__scheduler *scheduler);
-
-/* ---- noticing and reading requests ----------------------------------------------------------- */
 
 /* Call with the control version of each reply from the store. */
 void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version);
@@ -59,23 +48,11 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler);
 /* Reads the requests from the store and applies them. Returns 0 or an error code. */
 int jobq__control_read(jobq__scheduler *scheduler);
 
-/* ---- pauses ---------------------------------------------------------------------------------- */
-
 /* No request announces that a timed pause is over, so the main loop calls this regularly. */
 void jobq__control_end_expired_pauses(jobq__scheduler *scheduler);
-
-/* Formats a suffix such as " (paused: mail)" for the message that the worker stops for lack of
- * jobs. It also lists queues as "vetoed" if a listener in the application forbids new jobs. */
-void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size);
-
-/* ---- cancellations --------------------------------------------------------------------------- */
 
 /* Looks for cancel requests while a handler blocks the main loop, as it does in a worker without
  * child processes. It may be called often, because it limits its own store calls. */
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
-
-/* Ends cancelled jobs that have not started, and notifies the handlers of running ones. `reserved`
- * is the store's list of this worker's jobs, which includes their cancel requests. */
-void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved);
 
 #endif

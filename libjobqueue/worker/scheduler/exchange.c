@@ -35,6 +35,7 @@
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/members.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/peers.h"
 #include "worker/scheduler/postponed.h"
 #include "worker/scheduler/progress.h"
@@ -221,7 +222,7 @@ static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, i
                                 .settle = scheduler->settlements->items,
                                 .skip_locked = true};
     add_writes(scheduler, exchange, want);
-    if (want > 0 && (uses_hook_queues(scheduler) || scheduler->control->unpaused_queue_count > 0))
+    if (want > 0 && (uses_hook_queues(scheduler) || scheduler->pauses->unpaused_queue_count > 0))
         add_fetch(scheduler, exchange, (size_t)want < room ? (size_t)want : room, want_rescued);
 }
 

@@ -14,8 +14,8 @@
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/active.h"
-#include "worker/scheduler/control.h"
 #include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/queue_wait.h"
 
 enum {
@@ -149,12 +149,12 @@ static void silence_paused_queues(jobq__scheduler *scheduler)
     const jobq__policy_input *input = &scheduler->input;
     const bool is_worker_paused = input->control.paused || input->fetch.vetoed;
     const bool serves_all_queues =
-        scheduler->control->unpaused_queue_count == scheduler->worker->queue_count;
+        scheduler->pauses->unpaused_queue_count == scheduler->worker->queue_count;
 
     if (serves_all_queues && !is_worker_paused)
         return;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        if (scheduler->control->paused[i] || is_worker_paused)
+        if (scheduler->pauses->paused[i] || is_worker_paused)
             scheduler->long_wait->queues[i] = (jobq__watched_queue){
                 .quiet_until_ms = scheduler->now_ms + scheduler->settings->long_wait_ms};
 }

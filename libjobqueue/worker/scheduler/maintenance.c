@@ -13,9 +13,9 @@
 #include "worker/scheduler/maintenance.h"
 
 #include "worker/scheduler/active.h"
-#include "worker/scheduler/control.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/pause_state.h"
 
 enum {
     MAX_JOBS_PER_RUN = 1000,
@@ -42,7 +42,7 @@ static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
 static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->input.hooks.is_fetching || exchange->want == 0 ||
-           exchange->queue_count < scheduler->control->unpaused_queue_count;
+           exchange->queue_count < scheduler->pauses->unpaused_queue_count;
 }
 
 /* Called after an exchange, the store call that acknowledges and fetches jobs. Its reply says when

@@ -5,7 +5,7 @@
  *
  * Members may already be in their queues when the flow stops. The worker therefore reads the state
  * of the flow after it has fetched a member (exchange.c), and again when a fetched member is
- * cancelled (control.c). orchestration/flows/start_check.h does the reading, and decides what
+ * cancelled (control.h). orchestration/flows/start_check.h does the reading, and decides what
  * becomes of the job.
  */
 #include "worker/scheduler/members.h"

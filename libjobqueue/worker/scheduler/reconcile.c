@@ -13,7 +13,7 @@
 #include "worker/scheduler/reconcile.h"
 
 #include "core/job/settlement.h"
-#include "worker/scheduler/control.h"
+#include "worker/scheduler/cancellation.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/settlement.h"
@@ -99,7 +99,7 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
         return;
     handle_unreserved_jobs(scheduler, reserved);
     /* The store's list also shows which jobs have a cancel request. */
-    jobq__control_apply_cancellations(scheduler, reserved);
+    jobq__cancellation_apply(scheduler, reserved);
 
     /* If the requeued jobs have filled a whole call, more may remain. */
     scheduler->reconcile->needed = requeued > 0 && (size_t)requeued == scheduler->settlements->max;

@@ -15,10 +15,10 @@
 
 #include "orchestration/coordinator/round.h"
 #include "worker/scheduler/active.h"
-#include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/run_round.h"
 
 enum {
@@ -38,7 +38,7 @@ enum {
 static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
 {
     const bool fetches = scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
-                         !scheduler->input.control.paused && !scheduler->control->paused[i];
+                         !scheduler->input.control.paused && !scheduler->pauses->paused[i];
 
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
@@ -87,7 +87,7 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     const jobq_queue_status *status = &queue->status;
     const int64_t at_ms = has_work(scheduler, i, store_now_ms)
                               ? store_now_ms
-                              : timer_round_at(queue, scheduler->control->paused[i], store_now_ms);
+                              : timer_round_at(queue, scheduler->pauses->paused[i], store_now_ms);
     const int64_t retry_ms = store_now_ms + (queue->retry_at_ms - scheduler->now_ms);
     const int64_t earliest_ms = jobq__max(retry_ms, status->claimed_until_ms);
 
@@ -135,7 +135,7 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
             at_mono_ms = earliest_ms;
         if (at_ms > 0)
             jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
-        if (!scheduler->control->paused[i])
+        if (!scheduler->pauses->paused[i])
             jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
         input->fetch.round_pending |=
             queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, store_now_ms);

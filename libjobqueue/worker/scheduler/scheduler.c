@@ -23,6 +23,7 @@
 #include "worker/scheduler/long_wait.h"
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/report.h"
 #include "worker/scheduler/rounds.h"
@@ -134,8 +135,8 @@ static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *acti
         reason = JOBQ__STOP_BAD_CONFIGURATION;
     /* Paused queues count as empty although they may have jobs, so the stop message names them. */
     if (reason == JOBQ__STOP_EMPTY)
-        jobq__control_describe_pauses(scheduler, scheduler->control_block->stop_detail,
-                                      sizeof(scheduler->control_block->stop_detail));
+        jobq__pause_state_describe(scheduler, scheduler->control_block->stop_detail,
+                                   sizeof(scheduler->control_block->stop_detail));
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                              actions->stop_number);
     if (scheduler->children) /* a worker without child processes has no master process */

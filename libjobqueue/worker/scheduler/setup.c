@@ -19,6 +19,7 @@
 #include "worker/scheduler/long_wait.h"
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/peers.h"
 #include "worker/scheduler/postponed.h"
 #include "worker/scheduler/progress.h"
@@ -46,6 +47,7 @@ typedef struct {
     jobq__long_wait long_wait;
     jobq__maintenance maintenance;
     jobq__outage outage;
+    jobq__pause_state pauses;
     jobq__peers peers;
     jobq__postponed postponed;
     jobq__progress progress;
@@ -76,6 +78,7 @@ static jobq__scheduler *allocate(void)
     all->common.long_wait = &all->long_wait;
     all->common.maintenance = &all->maintenance;
     all->common.outage = &all->outage;
+    all->common.pauses = &all->pauses;
     all->common.peers = &all->peers;
     all->common.postponed = &all->postponed;
     all->common.progress = &all->progress;

@@ -46,6 +46,7 @@ typedef struct {
     struct jobq__long_wait *long_wait;       /* warns when jobs wait for too long */
     struct jobq__maintenance *maintenance;   /* when to requeue due and orphaned jobs */
     struct jobq__outage *outage;             /* backs off after failed store calls */
+    struct jobq__pause_state *pauses;        /* which queues are paused */
     struct jobq__peers *peers;               /* what is known about other workers */
     struct jobq__postponed *postponed;       /* when to resend outcomes that met a lock */
     struct jobq__progress *progress;         /* stores the progress of running jobs */

@@ -21,8 +21,8 @@
 #include "worker/scheduler/weights.h"
 
 #include "util/rng.h"
-#include "worker/scheduler/control.h"
 #include "worker/scheduler/demand.h"
+#include "worker/scheduler/pause_state.h"
 
 /* Usage is a fixed-point number, in which this value represents 1. */
 static const int64_t usage_unit = INT64_C(1) << 30;
@@ -86,7 +86,7 @@ static size_t sort_queues(jobq__scheduler *scheduler)
     for (size_t queue = 0; queue < scheduler->worker->queue_count; queue++) {
         size_t position = count;
 
-        if (scheduler->control->paused[queue]) {
+        if (scheduler->pauses->paused[queue]) {
             state->usage[queue] = 0;
             continue;
         }
@@ -170,7 +170,7 @@ static void raise_usage_of_empty_queues(jobq__scheduler *scheduler, size_t exami
     jobq__weights *state = scheduler->weights;
     int64_t lowest = INT64_MAX;
 
-    for (size_t position = 0; position < scheduler->control->unpaused_queue_count; position++)
+    for (size_t position = 0; position < scheduler->pauses->unpaused_queue_count; position++)
         if (!state->empty[state->order[position]] && state->usage[state->order[position]] < lowest)
             lowest = state->usage[state->order[position]];
     for (size_t position = 0; position < examined; position++) {

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels jobs that this worker has already fetched.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_CANCELLATION_H
+#define JOBQ_WORKER_SCHEDULER_CANCELLATION_H
+
+#include "worker/scheduler/state.h"
+
+/* Ends cancelled jobs that have not started, and notifies the handlers of running ones. `reserved`
+ * is the store's list of this worker's jobs, which includes their cancel requests. */
+void jobq__cancellation_apply(jobq__scheduler *scheduler, const jobq_batch *reserved);
+
+#endif
