@@ -462,17 +462,11 @@ static int read_stats(const doctor_run *run, const char *name, int64_t *stats_ou
     return jobq_queue_stats(run->queue, name, strlen(name), stats_out);
 }
 
-static int check_queue(doctor_run *run, const char *name)
+static void check_queue_pause(doctor_run *run, const char *name, const int64_t *stats)
 {
+    const int64_t waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     char text[ATTRIBUTION_SIZE];
-    int64_t stats[JOBQ_STATS], age, waiting;
-    char advice[300];
-    int rc = read_stats(run, name, stats);
 
-    if (rc < 0)
-        return report_error(run, "workers", rc);
-    age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
-    waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     if (stats[JOBQ_STAT_PAUSED])
         report_finding(
             run, JOBQ_FINDING_NOTE, "paused",
@@ -480,26 +474,44 @@ static int check_queue(doctor_run *run, const char *name)
             "queue \"%s\" is paused with %" PRId64 " waiting job%s%s", name, waiting,
             jobq__plural(waiting),
             format_attribution(run, jobq_limits_find_pause(run->paused_queues, name), text));
-    check_capacity(run, name, stats);
-    /* The coordinator is the part of the workers that applies limits, schedules and flows. */
-    run->problems += jobq__coordinator_check(run->queue->store, name, run->found, run->user_data);
-    check_flow_messages(run, name);
+}
+
+static void check_queue_has_worker(doctor_run *run, const char *name, const int64_t *stats)
+{
+    const int64_t age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    char advice[300];
+
+    if (jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+        return;
     jobq__format(advice, sizeof(advice),
                  "start a worker with this queue in its --queue list, or run \"jobqueue move "
                  "--queue=%s --to=QUEUE\"",
                  name);
-    if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
-        !jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+    if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS)
         report_finding(run, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64
                        " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
                        name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
                        age / 1000);
-    else if (stats[JOBQ_STAT_BLOCKED] &&
-             !jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+    else if (stats[JOBQ_STAT_BLOCKED])
         report_finding(run, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
                        stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
+}
+
+static int check_queue(doctor_run *run, const char *name)
+{
+    int64_t stats[JOBQ_STATS];
+    int rc = read_stats(run, name, stats);
+
+    if (rc < 0)
+        return report_error(run, "workers", rc);
+    check_queue_pause(run, name, stats);
+    check_capacity(run, name, stats);
+    /* The coordinator is the part of the workers that applies limits, schedules and flows. */
+    run->problems += jobq__coordinator_check(run->queue->store, name, run->found, run->user_data);
+    check_flow_messages(run, name);
+    check_queue_has_worker(run, name, stats);
     rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(run, name) : 0;
     return rc < 0 ? rc : check_payloads(run, name, stats);
 }
