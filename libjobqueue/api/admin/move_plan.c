@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Plans a "jobqueue move": decides which of the requested jobs may move to the target queue, and in
+ * which order. Nothing is changed in the store.
+ *
+ * Jobs move in the order in which they would have run, because a worker of the target may start the
+ * first before the next has arrived.
+ *
+ * Jobs can have a group, such as a customer. If a group's jobs must run in order, moving only some
+ * of them would let the two parts run side by side. Such a group moves as a whole or not at all.
+ */
+#include "api/admin/move_plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/move_check.h"
+#include "util/error.h"
+
+/* Returns the due time that keeps the job's place in the target, which sorts by that time.
+ *
+ * Suppose that A was pushed at 10:00 and B at 10:01, and that A became due again at 10:05 after a
+ * failure. A can still be ahead of B, because the source's limits have let it through ("admitted"
+ * it) or put it at the front. The move clears both marks, so A is backdated to 10:00. */
+static int64_t due_time_in_target(const jobq_record *job)
+{
+    const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
+
+    return is_ahead ? job->enqueued_at_ms : job->available_at_ms;
+}
+
+int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_info *info)
+{
+    const jobq_record *job = info->record;
+    const bool is_dead = job->state == JOBQ_DEAD;
+    const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
+    jobq__move_candidate item = {.id = jobq__arena_copy(&plan->strings, job->id.p, job->id.n),
+                                 .queue =
+                                     jobq__arena_copy(&plan->strings, job->queue.p, job->queue.n),
+                                 .group = jobq__arena_copy(&plan->strings, group.p, group.n),
+                                 .available_at_ms = due_time_in_target(job),
+                                 .sequence = job->sequence,
+                                 .fence = job->fence,
+                                 .position = plan->count++,
+                                 .is_dead = is_dead,
+                                 .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
+                                 .has_unique_key = job->unique.p != NULL,
+                                 .has_group_state = job->group.p != NULL};
+    const int rc = jobq__move_check_job(store, job, &item.refusal);
+
+    jobq__buf_add(&plan->memory, &item, sizeof(item));
+    plan->jobs = (void *)plan->memory.p;
+    if (!item.id || !item.queue || !item.group || plan->memory.failed)
+        return jobq__error_nomem();
+    return rc;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(((const jobq__move_candidate *)a)->id, ((const jobq__move_candidate *)b)->id);
+}
+
+static int compare_groups(const void *left, const void *right)
+{
+    const jobq__move_candidate *a = left, *b = right;
+    const int order = strcmp(a->queue, b->queue);
+
+    return order ? order : strcmp(a->group, b->group);
+}
+
+static int compare_run_order(const void *left, const void *right)
+{
+    const jobq__move_candidate *a = left, *b = right;
+
+    if (a->available_at_ms != b->available_at_ms)
+        return a->available_at_ms < b->available_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+/* A job that changes its state can be listed twice. */
+static void remove_duplicates(jobq__move_plan *plan)
+{
+    jobq__move_candidate *jobs = plan->jobs;
+    size_t count = 1;
+
+    qsort(jobs, plan->count, sizeof(*jobs), compare_ids);
+    for (size_t i = 1; i < plan->count; i++)
+        if (compare_ids(&jobs[i], &jobs[count - 1]) != 0)
+            jobs[count++] = jobs[i];
+    plan->count = count;
+}
+
+/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move. */
+static int refuse_group_if_unmovable(jobq__store *store, const char *target,
+                                     jobq__id_set *partial_groups, jobq__move_candidate *jobs,
+                                     size_t count)
+{
+    const jobq_slice group = jobq__slice_text(jobs->group);
+    bool is_whole = partial_groups && !jobq__id_set_has(partial_groups, group);
+    const char *refusal = NULL;
+    int rc;
+
+    for (size_t i = 0; i < count; i++)
+        is_whole &= !jobs[i].refusal;
+    rc = jobq__move_check_group(store, jobs->queue, target, group, is_whole, &refusal);
+    for (size_t i = 0; i < count; i++)
+        if (!jobs[i].refusal)
+            jobs[i].refusal = refusal;
+    return rc;
+}
+
+static int refuse_unmovable_groups(jobq__move_plan *plan, jobq__store *store, const char *target,
+                                   jobq__id_set *partial_groups)
+{
+    jobq__move_candidate *jobs = plan->jobs;
+    int rc = 0;
+
+    qsort(jobs, plan->count, sizeof(*jobs), compare_groups);
+    for (size_t first = 0, end = 0; first < plan->count && rc == 0; first = end) {
+        while (end < plan->count && compare_groups(&jobs[first], &jobs[end]) == 0)
+            end++;
+        if (*jobs[first].group)
+            rc =
+                refuse_group_if_unmovable(store, target, partial_groups, jobs + first, end - first);
+    }
+    return rc;
+}
+
+int jobq__move_plan_finish(jobq__move_plan *plan, jobq__store *store, const char *target,
+                           jobq__id_set *partial_groups)
+{
+    int rc;
+
+    remove_duplicates(plan);
+    rc = refuse_unmovable_groups(plan, store, target, partial_groups);
+    qsort(plan->jobs, plan->count, sizeof(*plan->jobs), compare_run_order);
+    return rc;
+}
+
+void jobq__move_plan_free(jobq__move_plan *plan)
+{
+    jobq__buf_free(&plan->memory);
+    jobq__arena_free(&plan->strings);
+}
