@@ -28,26 +28,23 @@
  */
 #include "api/admin/erase.h"
 
-#include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "api/admin/erase_embedded.h"
 #include "api/admin/erase_flows.h"
+#include "api/admin/erase_hooks.h"
+#include "api/admin/erase_identity.h"
+#include "api/admin/erase_members.h"
 #include "api/admin/erase_related.h"
+#include "api/admin/erase_report.h"
 #include "api/admin/erase_undos.h"
 #include "api/admin/external_records.h"
-#include "api/admin/list.h"
 #include "api/admin/remove.h"
-#include "core/job/failure_hook.h"
+#include "core/job/info.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/txn/index.h"
-#include "orchestration/schedules/schedule.h"
-#include "util/error.h"
 #include "util/fd.h"
 
-enum {
-    PAGE_ITEMS = 100,
-    HISTORY_DELAY_MS = 1500 /* workers write the history of done jobs once a second */
-};
+enum { HISTORY_DELAY_MS = 1500 }; /* workers write the history of done jobs once a second */
 
 bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filter)
 {
@@ -66,8 +63,6 @@ static void process_pending_events(const jobq__erasure *erasure)
         jobq__coordinator_catch_up(erasure->store, listed->queue, JOBQ__CATCH_UP_MS);
 }
 
-/* ---- jobs ------------------------------------------------------------------------------------ */
-
 static int add_matching_job(void *context, const jobq_info *job)
 {
     jobq__erasure *erasure = context;
@@ -75,7 +70,9 @@ static int add_matching_job(void *context, const jobq_info *job)
 
     /* If a search for an address has matched the argument `email`, remember that name. A related
      * job with a different `email` is then known to be someone else's. */
-    rc = rc < 0 ? rc : jobq__erasure_note_arguments(erasure, job);
+    rc = rc < 0 ? rc
+                : jobq__identifying_arguments_learn(&erasure->argument_names,
+                                                    &erasure->selection.filter, job);
     /* Add the job to `kept` if a pending compensation, such as a refund, needs its data. Otherwise,
      * if it belongs to a flow, remember to mark it as erased there. */
     return rc < 0 ? rc : jobq__erasure_add_member(erasure, job);
@@ -103,175 +100,6 @@ static void count_jobs_only_in_flows(jobq__erasure *erasure)
     }
 }
 
-/* Returns 1 if the erasure applies to the job, 0 if not, or an error code. */
-static int is_selected(jobq__erasure *erasure, const jobq_info *job)
-{
-    const jobq_record *record = job->record;
-    const char *queue = erasure->selection.filter.queue;
-
-    /* A done job may have matched only by its entry in the history of done jobs, or by its result
-     * in a flow. The filter would miss that here, so rely on part 1. */
-    if (record->state == JOBQ_DONE && jobq__erasure_erases_job(erasure, record->id))
-        return 1;
-    /* A child job or callback goes with the job that it derives from, even if it does not match. */
-    if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
-        return 1;
-
-    /* Apply the filter again, because a push may have replaced the payload since part 1. */
-    if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
-        return 0;
-    return jobq__selection_matches(&erasure->selection, job, erasure->store);
-}
-
-/* Returns 1 to delete the job, 0 to leave it, or an error code. If the erasure applies to the job
- * but must keep it, this sets `keeps_selected_job`, so that part 3 deletes no flows. */
-static int decide_deletion(void *context, const jobq_info *job)
-{
-    jobq__erasure *erasure = context;
-    const jobq_slice id = job->record->id;
-    int rc = is_selected(erasure, job);
-
-    if (rc <= 0)
-        return rc;
-    /* Part 1 has missed the job if it was pushed or moved meanwhile. Examining it adds it to `kept`
-     * if its payload also contains other people's jobs. */
-    if (!jobq__erasure_keeps_job(erasure, id)) {
-        rc = jobq__erasure_examine_job(erasure, job, /* is_selected */ true);
-        if (rc < 0)
-            return rc;
-    }
-    if (!jobq__erasure_keeps_job(erasure, id))
-        return 1;
-    erasure->keeps_selected_job = true;
-    return 0;
-}
-
-/* Runs an ordinary deletion over all jobs, with decide_deletion in place of the user's filter. In a
- * dry run, that only counts them. */
-static int delete_jobs(jobq__erasure *erasure)
-{
-    int rc;
-
-    erasure->run->selection = (jobq__selection){
-        .states = JOBQ_ANY_STATE, .custom_test = decide_deletion, .context = erasure};
-    rc = jobq__remove_matches(erasure->run);
-    erasure->run->selection = erasure->selection;
-    return rc;
-}
-
-/* ---- failure hooks --------------------------------------------------------------------------- */
-
-/* A failure hook is an internal job that runs a dead job's `failed` callback. It must be erased
- * too, because it contains the dead job's error message. */
-
-/* Deletes a hook unless it has just started. Its job is added to `jobs_with_erased_hook`, so that
- * the framework is later told to do the hook's cleanup, such as releasing locks. */
-static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
-{
-    int result = 0;
-    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
-                                   .count = 1, .results = &result};
-    const int rc = jobq__store_update_jobs(erasure->store, &deletion);
-
-    return rc < 0 || result < 0 ? rc
-                                : jobq__id_set_add(&erasure->run->jobs_with_erased_hook, job_id);
-}
-
-/* Returns 1 if the erasure applies to the hook of the job `job_id`, 0 if not, or an error code. */
-static int is_hook_selected(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
-{
-    /* The hook's contents under the dead job's id and queue, in a form that the filter can test. */
-    const jobq_push contents = {.id = job_id,
-                                .queue = jobq__failure_hook_source_queue(hook->queue),
-                                .name = hook->name,
-                                .header = hook->header,
-                                .body = hook->body};
-
-    if (jobq__erasure_erases_job(erasure, job_id))
-        return 1;
-    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
-     * It cannot match by an argument, because its payload is not that of the job. */
-    if (erasure->selection.filter.arg || jobq__erasure_keeps_job(erasure, job_id))
-        return 0;
-    return jobq__selection_matches_push(&erasure->selection, &contents, hook->enqueued_at_ms);
-}
-
-/* A running hook cannot be deleted, and is reported to the user instead. */
-static int delete_hook_if_selected(jobq__erasure *erasure, const jobq_record *hook,
-                                   jobq_slice job_id)
-{
-    const int matches = is_hook_selected(erasure, hook, job_id);
-
-    if (matches <= 0)
-        return matches;
-    if (hook->state != JOBQ_RESERVED)
-        return delete_waiting_hook(erasure, hook, job_id);
-    jobq__action_skip(erasure->run,
-                      "the failure hook of job \"%s\" is running; repeat this when it has ended",
-                      (const char *)job_id.p);
-    return 0;
-}
-
-static int delete_hooks_of_page(void *context, const jobq_batch *page)
-{
-    jobq__arena arena = {0};
-    int rc = 0;
-
-    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
-        jobq__dead_job job = {0};
-
-        if (jobq__failure_hook_read(hook->body, &arena, &job))
-            rc = delete_hook_if_selected(context, hook, job.id);
-    }
-    jobq__arena_free(&arena);
-    return rc;
-}
-
-/* Deletes the selected hooks, which wait in internal queues. With `includes_running`, it also
- * reports those that cannot be deleted because they are running. */
-static int delete_hooks(jobq__erasure *erasure, bool includes_running)
-{
-    static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
-    jobq_batch queues = {0};
-    int rc = jobq__store_all_queues(erasure->store, &queues);
-
-    for (const jobq_record *listed = queues.first; listed; listed = listed->next) {
-        for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
-            const jobq_list_params hooks = {
-                .queue = listed->queue, .state = states[i], .limit = PAGE_ITEMS};
-
-            if (jobq__queue_is_internal(listed->queue) &&
-                (includes_running || states[i] != JOBQ_RESERVED))
-                rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
-        }
-    }
-    jobq__batch_free(&queues);
-    return rc;
-}
-
-/* ---- schedules ------------------------------------------------------------------------------- */
-
-/* Reports a schedule that pushes matching jobs. It is not removed, because the application's code
- * may declare it, and it may serve other people too. */
-static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
-{
-    jobq__action_run *run = context;
-    jobq__schedule schedule;
-    int rc;
-
-    if (!jobq__schedule_decode(item.value, &schedule))
-        return 0;
-    schedule.job.id = schedule.name;
-    schedule.job.queue = queue;
-    rc = jobq__selection_matches_push(&run->selection, &schedule.job, /* pushed_at_ms */ 0);
-    if (rc > 0)
-        jobq__action_skip(run, "the schedule \"%.*s\" pushes such jobs; remove it, and repeat this",
-                          (int)schedule.name.n, (const char *)schedule.name.p);
-    return rc < 0 ? rc : 0;
-}
-
-/* ---- rounds ---------------------------------------------------------------------------------- */
-
 /* Runs part 1 of a round. The flows are searched before the queues, so that a job which a flow
  * enqueues meanwhile is not missed. */
 static int find_and_mark_jobs(jobq__erasure *erasure)
@@ -292,21 +120,89 @@ static int find_and_mark_jobs(jobq__erasure *erasure)
     rc = find_jobs(erasure);
     count_jobs_only_in_flows(erasure);
     /* Add the jobs that also concern other people to `kept`. */
-    rc = rc < 0 ? rc : jobq__erasure_examine_all(erasure);
-    /* Mark the jobs as erased in their flows, and fill `derived`. */
-    return rc < 0 ? rc : jobq__erasure_prepare_flows(erasure);
+    rc = rc < 0 ? rc : jobq__erasure_examine_related(erasure);
+    /* Mark the jobs as erased in their flows. */
+    rc = rc < 0 ? rc : jobq__erasure_commit_members(erasure);
+    /* Stop the flows that have no other jobs, and add their callbacks and children to `derived`. */
+    return rc < 0 ? rc : jobq__erasure_discard_flows(erasure);
+}
+
+/* Returns 1 if the erasure applies to the job, 0 if not, or an error code. */
+static int is_selected(jobq__erasure *erasure, const jobq_info *job)
+{
+    const jobq_record *record = job->record;
+    const char *queue = erasure->selection.filter.queue;
+
+    /* A done job may have matched only by its entry in the history of done jobs, or by its result
+     * in a flow. The filter would miss that here, so rely on part 1. */
+    if (record->state == JOBQ_DONE && jobq__erasure_erases_job(erasure, record->id))
+        return 1;
+    /* A child job or callback goes with the job that it derives from, even if it does not match. */
+    if (record->state != JOBQ_DONE && jobq__id_set_has(&erasure->derived, record->id))
+        return 1;
+
+    /* Apply the filter again, because a push may have replaced the payload since part 1. */
+    if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
+        return 0;
+    return jobq__selection_matches(&erasure->selection, job, erasure->store);
+}
+
+typedef struct {
+    jobq__erasure *erasure;
+    bool has_kept_job; /* the erasure applies to a job that must stay */
+} job_deletion;
+
+/* Returns 1 to delete the job, 0 to leave it, or an error code. */
+static int decide_deletion(void *context, const jobq_info *job)
+{
+    job_deletion *deletion = context;
+    jobq__erasure *erasure = deletion->erasure;
+    const jobq_slice id = job->record->id;
+    int rc = is_selected(erasure, job);
+
+    if (rc <= 0)
+        return rc;
+    /* Part 1 has missed the job if it was pushed or moved meanwhile. Examining it adds it to `kept`
+     * if its payload also contains other people's jobs. */
+    if (!jobq__erasure_keeps_job(erasure, id)) {
+        rc = jobq__erasure_examine_embedded(erasure, job, /* is_selected */ true);
+        if (rc < 0)
+            return rc;
+    }
+    if (!jobq__erasure_keeps_job(erasure, id))
+        return 1;
+    deletion->has_kept_job = true;
+    return 0;
+}
+
+/* Runs an ordinary deletion over all jobs, with decide_deletion in place of the user's filter. In a
+ * dry run, that only counts them. */
+static int delete_jobs(jobq__erasure *erasure, bool *has_remaining_jobs_out)
+{
+    job_deletion deletion = {.erasure = erasure};
+    int rc;
+
+    erasure->run->selection = (jobq__selection){
+        .states = JOBQ_ANY_STATE, .custom_test = decide_deletion, .context = &deletion};
+    rc = jobq__remove_matches(erasure->run);
+    erasure->run->selection = erasure->selection;
+    *has_remaining_jobs_out = erasure->run->action->skipped > 0 || deletion.has_kept_job;
+    return rc;
 }
 
 /* Runs parts 2 and 3 of a round. Hooks are deleted before their jobs, so that none runs without its
  * job, and again afterwards, because a job may have died in between. */
 static int delete_jobs_hooks_and_flows(jobq__erasure *erasure)
 {
-    bool has_remaining_jobs;
-    int rc = delete_hooks(erasure, /* includes_running */ false);
+    bool has_remaining_jobs = false;
+    int rc;
 
-    rc = rc < 0 ? rc : delete_jobs(erasure);
-    has_remaining_jobs = erasure->run->action->skipped > 0 || erasure->keeps_selected_job;
-    rc = rc < 0 ? rc : delete_hooks(erasure, /* includes_running */ true);
+    if (erasure->run->action->dry_run)
+        return delete_jobs(erasure, &has_remaining_jobs);
+
+    rc = jobq__erasure_delete_hooks(erasure, /* includes_running */ false);
+    rc = rc < 0 ? rc : delete_jobs(erasure, &has_remaining_jobs);
+    rc = rc < 0 ? rc : jobq__erasure_delete_hooks(erasure, /* includes_running */ true);
     if (rc < 0)
         return rc;
     process_pending_events(erasure);
@@ -322,8 +218,7 @@ static int run_round(jobq__erasure *erasure)
     rc = jobq__store_queues(erasure->store, &erasure->queues);
     rc = rc < 0 ? rc : find_and_mark_jobs(erasure);
     if (rc == 0)
-        rc = erasure->run->action->dry_run ? delete_jobs(erasure)
-                                           : delete_jobs_hooks_and_flows(erasure);
+        rc = delete_jobs_hooks_and_flows(erasure);
     return rc;
 }
 
@@ -343,7 +238,19 @@ static int needs_second_round(const jobq__action_run *run)
     return rc;
 }
 
-/* ---- the framework's records ----------------------------------------------------------------- */
+static int run_rounds(jobq__erasure *erasure)
+{
+    const int rc = run_round(erasure);
+    int repeats;
+
+    if (rc != 0)
+        return rc;
+    repeats = needs_second_round(erasure->run);
+    if (repeats <= 0)
+        return repeats;
+    jobq__fd_wait(/* only sleep */ -1, HISTORY_DELAY_MS);
+    return run_round(erasure);
+}
 
 /* Whether to erase the framework's record of a matching job, such as its row in failed_jobs.
  *
@@ -382,22 +289,6 @@ static int erase_external_records(jobq__erasure *erasure)
     return rc;
 }
 
-/* ---- the whole erasure ----------------------------------------------------------------------- */
-
-static int run_rounds(jobq__erasure *erasure)
-{
-    const int rc = run_round(erasure);
-    int repeats;
-
-    if (rc != 0)
-        return rc;
-    repeats = needs_second_round(erasure->run);
-    if (repeats <= 0)
-        return repeats;
-    jobq__fd_wait(/* only sleep */ -1, HISTORY_DELAY_MS);
-    return run_round(erasure);
-}
-
 int jobq__erase_matches(jobq__action_run *run)
 {
     jobq__erasure erasure = {.run = run, .store = run->queue->store, .selection = run->selection};
@@ -415,11 +306,9 @@ int jobq__erase_matches(jobq__action_run *run)
     rc = run_rounds(&erasure);
     run->action->budget_ms = budget_ms;
 
-    jobq__erasure_report_related(&erasure); /* tells the user which jobs stay, and why */
-    /* Check the schedules of all queues. */
+    jobq__erasure_report_kept(&erasure);
     if (rc == 0)
-        rc = jobq__index_each_key(erasure.store, /* indexed_kind */ JOBQ__KEY_SCHEDULE,
-                                  /* visited_kind */ JOBQ__KEY_SCHEDULE, report_schedule, run);
+        rc = jobq__erasure_report_schedules(run);
     rc = rc < 0 ? rc : erase_external_records(&erasure);
     jobq__erasure_free(&erasure);
     jobq__id_set_free(&run->jobs_with_erased_hook);

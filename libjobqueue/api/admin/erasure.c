@@ -27,6 +27,14 @@ bool jobq__erasure_erases_job(jobq__erasure *erasure, jobq_slice id)
            !jobq__erasure_keeps_job(erasure, id);
 }
 
+bool jobq__erasure_copy_slice(jobq__erasure *erasure, jobq_slice *bytes)
+{
+    if (!bytes->p)
+        return true;
+    *bytes = jobq__arena_slice(&erasure->arena, bytes->p, bytes->n);
+    return bytes->p != NULL;
+}
+
 /* Frees the data of one pass ("round") over the store. If workers are running, an erasure makes a
  * second pass to remove what they have stored during the first. */
 void jobq__erasure_reset_round(jobq__erasure *erasure)
@@ -34,7 +42,6 @@ void jobq__erasure_reset_round(jobq__erasure *erasure)
     for (int reason = 0; reason < JOBQ__KEPT_REASONS; reason++)
         jobq__id_set_free(&erasure->kept[reason]);
     jobq__id_set_free(&erasure->undecided);
-    erasure->keeps_selected_job = false;
     erasure->eraser_problem[0] = '\0';
     jobq__batch_free(&erasure->queues);
     jobq__id_set_free(&erasure->in_flows);

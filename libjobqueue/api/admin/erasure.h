@@ -59,7 +59,6 @@ typedef struct {
     /* Jobs that do not match, but were pushed by one that does, and so may hold the person's data.
      * They are only reported, for the operator to decide. */
     jobq__id_set undecided;
-    bool keeps_selected_job; /* a job that would have been deleted is in `kept` */
     char eraser_problem[JOBQ_SKIP_REASON_SIZE]; /* the eraser's error message, or "" */
     jobq_batch queues;                          /* the list of the store's queues */
 
@@ -68,8 +67,8 @@ typedef struct {
     jobq__id_set in_flows;      /* the members that this search has matched */
     jobq__id_set changed_flows; /* the flows that have an erased member */
 
-    /* Linked lists, each private to one file. */
-    struct jobq__erased_member *members;     /* erase_flows.c */
+    /* Linked lists, each built by one file. */
+    struct jobq__erased_member *members;     /* erase_members.c */
     struct jobq__examined_flow *flows;       /* erase_flows.c */
     struct jobq__job_with_undos *with_undos; /* erase_undos.c */
     jobq__arena arena;                       /* the memory of these three lists */
@@ -79,6 +78,9 @@ typedef struct {
 bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id);
 /* Whether the job is to be erased: it is in `matched`, `derived` or `in_flows`, and is not kept. */
 bool jobq__erasure_erases_job(jobq__erasure *erasure, jobq_slice id);
+/* Makes the slice point to a copy that lasts for the round, unless its pointer is NULL. Returns
+ * false if out of memory. */
+bool jobq__erasure_copy_slice(jobq__erasure *erasure, jobq_slice *bytes);
 /* Frees the data of the latest round. */
 void jobq__erasure_reset_round(jobq__erasure *erasure);
 void jobq__erasure_free(jobq__erasure *erasure);

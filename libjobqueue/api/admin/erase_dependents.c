@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. If such a job was
+ * part of a flow (a chain, batch or graph) that remains, this module reports the jobs that depended
+ * on it. Only the operator can know whether they belong to the same person. There are three kinds:
+ *
+ * - jobs and callbacks that waited for the erased job, and will now never run;
+ * - jobs that ran after it, and may have received its result;
+ * - a parent job that started it as a child job, and has stored its outcome.
+ *
+ * The jobs of a flow are its "members". Each has a "node" until it completes, which lists the
+ * members that wait for it. Its entry in the flow's "outline" lists those that it waits for.
+ */
+#include "api/admin/erase_dependents.h"
+
+#include "api/admin/erase_members.h"
+
+/* Whether one of the flow's callbacks has become due (its bit is in `triggered_callbacks`) but was
+ * never enqueued. That happens if the erasure of a member ends the flow, because an erasure runs no
+ * callbacks. */
+static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, flow, &summary))
+        return false;
+    for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS; callback++)
+        if ((summary.triggered_callbacks & (1 << callback)) &&
+            jobq__node_has_unqueued_job(
+                jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + callback)))
+            return true;
+    return false;
+}
+
+/* Whether a member that depends on `member` has not been enqueued. */
+static bool has_waiting_dependent(jobq__txn *txn, const jobq__erased_member *member)
+{
+    const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
+
+    for (int64_t i = 0; (size_t)i < dependents.n / JOBQ__DEPENDENT_SIZE; i++)
+        if (jobq__node_has_unqueued_job(
+                jobq__node_get(txn, member->flow.id, jobq__dependent_at(dependents, i).index)))
+            return true;
+    return false;
+}
+
+/* Reports a parent job that has already stored the outcome of an erased child job. */
+static int report_parent(jobq__erasure *erasure, jobq_slice queue, jobq_slice parent_id)
+{
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(erasure->store, queue, parent_id, &found);
+
+    if (rc == 0 && found.first && found.first->has_attachments /* such as stored outcomes */)
+        jobq__action_skip(erasure->run,
+                          "job \"%s\" does not match, but its steps have the outcome of a deleted "
+                          "child job; forget it by its id, or let it finish",
+                          (const char *)found.first->id.p);
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+/* Whether the member that `entry` describes depends directly on an erased one. */
+static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_slice flow,
+                                  jobq__outline_entry entry)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    for (jobq__decoder in = jobq__decoder_of(entry.dependencies); in.n >= sizeof(int64_t);) {
+        const int64_t index = jobq__decode_int(&in);
+
+        jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
+        if (jobq__erasure_erases_job(erasure, jobq__slice_text(id)))
+            return true;
+    }
+    return false;
+}
+
+/* Reports the members that ran after an erased member. In the chain A, B, the job B may have
+ * received the result of A, and so may have the person's data without matching the filter.
+ *
+ * An erasure by tag needs no report: B has inherited the tag of A unless it belongs to someone
+ * else. The members of a batch do not depend on each other. This reads the outline, because a
+ * completed member has no node any more. */
+static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
+                                       const jobq__flow_summary *summary)
+{
+    const jobq_slice flow = summary->id;
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    if (erasure->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
+        return;
+    for (int64_t i = 0; i < summary->created && !txn->error; i++) {
+        const jobq__outline_entry entry = jobq__outline_get(txn, flow, i);
+
+        if (!follows_erased_member(erasure, txn, flow, entry))
+            continue;
+        if (jobq__result_is_erased_or_skipped(
+                jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
+            continue;
+        jobq__member_id(flow, i, entry.queue, id);
+        jobq__action_skip(
+            erasure->run,
+            "job \"%s\" of flow \"%.*s\" does not match, but followed a deleted job; if it "
+            "belongs to the same person, cancel and forget the flow and its jobs by their ids",
+            id, (int)flow.n, (const char *)flow.p);
+    }
+}
+
+int jobq__erasure_report_dependents(jobq__erasure *erasure, jobq_slice home,
+                                    const jobq__flow_summary *summary)
+{
+    const jobq_slice id = summary->id;
+    bool has_stuck_jobs, parent_has_outcome = false;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, erasure->store, home);
+    has_stuck_jobs = has_withheld_callback(&txn, id);
+    for (const jobq__erased_member *member = erasure->members; member && !has_stuck_jobs;
+         member = member->next) {
+        if (jobq__slice_equal(member->flow.id, id)) {
+            parent_has_outcome |= member->parent_has_outcome;
+            has_stuck_jobs = member->has_dependents && has_waiting_dependent(&txn, member);
+        }
+    }
+
+    if (!has_stuck_jobs)
+        report_enqueued_dependents(erasure, &txn, summary);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    if (has_stuck_jobs)
+        jobq__action_skip(erasure->run,
+                          "flow \"%.*s\" keeps members or callbacks that do not match, but waited "
+                          "for a deleted job and will not run; forget the flow by its id when it "
+                          "has ended",
+                          (int)id.n, (const char *)id.p);
+    return rc == 0 && parent_has_outcome ? report_parent(erasure, home, summary->parent) : rc;
+}

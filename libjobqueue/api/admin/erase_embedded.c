@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This file decides
+ * about the jobs that have other jobs embedded in their payload. Nothing is deleted here.
+ *
+ * In the Laravel chain [Mail(42), Mail(43)], the first job (the "holder") contains the second.
+ * Deleting the holder would lose user 43's mail, so the holder is kept until it is done. Only the
+ * framework's adapter can read such a payload, through callbacks that are called the "eraser":
+ *
+ * 1. examine_embedded_jobs asks the eraser to unpack the holder's payload.
+ * 2. The eraser calls jobq_embedded_jobs_add for each job in it. That builds the job as if it were
+ *    pushed now, so that the operator's filter can be applied to it.
+ * 3. decide_about_holder keeps the holder if the jobs belong to different people.
+ *
+ * A job's "context" is key-value metadata that is set at the push. One entry is its "origin", which
+ * describes the job that pushed it.
+ */
+#include "api/admin/erase_embedded.h"
+
+#include <string.h>
+
+#include "api/admin/erase_identity.h"
+#include "api/admin/external_records.h"
+#include "core/client/message.h"
+#include "core/job/info.h"
+#include "core/job/origin.h"
+
+/* The examination of one holder. */
+struct jobq_embedded_jobs {
+    jobq__erasure *erasure;
+    const jobq_info *holder;
+    jobq__selection selection; /* the parsed filter */
+    jobq__buf origin; /* the holder's id and hashed arguments, which the embedded jobs inherit */
+    /* The holder is dead and will be erased. When a task fails, Celery also stores its error as the
+     * result of the rest of its chain and of its chord, so those results must be erased too. */
+    bool erases_error_copies;
+    bool embeds_match, embeds_others; /* whether any fits the filter, and any does not */
+    int error;
+};
+
+/* A job inherits tags and an origin from the job that pushes it, and may match the filter only
+ * through those. This gives them to an embedded job (`message`), unless it names an origin itself.
+ * With `own_kind_wins`, a job tagged user:43 does not inherit user:42. */
+static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *message)
+{
+    const jobq__header own = {.context = message->context, .context_count = message->context_count};
+
+    if (jobq__context_find(&own, JOBQ__CONTEXT_ORIGIN).p)
+        return 0;
+    message->inherited = (jobq__inherited_tags){jobs->holder->header.tags, .own_kind_wins = true};
+    return jobq_message_add_context(message, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
+                                    jobs->origin.p, jobs->origin.n);
+}
+
+/* Builds the push request that the embedded job would become when its turn comes. */
+static int prepare_embedded_job(const jobq_embedded_jobs *jobs, jobq_message *message,
+                                jobq_push *push_out)
+{
+    int rc = inherit_from_holder(jobs, message);
+
+    if (rc >= 0)
+        rc = jobq__message_prepare(message, jobs->holder->record->queue.p,
+                                   /* max_payload */ INT32_MAX, push_out);
+    message->inherited = (jobq__inherited_tags){0};
+    return rc;
+}
+
+/* Compares an embedded job with the filter, and sets `embeds_match` or `embeds_others`. Returns 0
+ * or an error code. */
+static int compare_embedded_job(jobq_embedded_jobs *jobs, const jobq_push *push)
+{
+    jobq_info *job = jobq__info_from_push(push, JOBQ_DELAYED);
+    int rc;
+
+    if (!job)
+        return jobq__error_nomem();
+    rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
+    jobs->embeds_match |= rc > 0;
+    jobs->embeds_others |= rc == 0;
+    if (rc > 0)
+        rc = jobq__identifying_arguments_learn(&jobs->erasure->argument_names,
+                                               &jobs->erasure->selection.filter, job);
+    jobq_info_free(job);
+    return rc;
+}
+
+void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
+{
+    jobq_push push = {0};
+    int rc;
+
+    if (jobs->error != 0)
+        return;
+    rc = prepare_embedded_job(jobs, message, &push);
+    /* The framework can have a record of the job only if it has already given the job an id. */
+    if (rc == 0 && jobs->erases_error_copies && jobq__conf_is_set(message->options, id))
+        rc = jobq__id_set_add(&jobs->erasure->error_copies, push.id);
+    jobs->error = rc < 0 ? rc : compare_embedded_job(jobs, &push);
+}
+
+static int keep_job(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
+{
+    return jobq__id_set_add(&erasure->kept[reason], id);
+}
+
+/* Decides whether a holder stays, after its embedded jobs have been compared with the filter.
+ * `is_selected` says whether the holder itself is due to be erased. The examples erase user 42. */
+static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs,
+                               bool is_selected)
+{
+    const jobq_record *holder = jobs->holder->record;
+    const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
+    const bool would_lose_others = jobs->embeds_others && holder->state != JOBQ_DONE;
+
+    if (jobs->embeds_match) {
+        /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is
+         * erased with them. */
+        if (is_container && !would_lose_others)
+            return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
+        /* [Mail(43), Mail(42)]: the holder is someone else's. A text search for "42" selects it all
+         * the same, because its payload contains the embedded job. */
+        if (!is_selected ||
+            (erasure->selection.filter.search &&
+             jobq__job_names_someone_else(&erasure->argument_names, &erasure->selection.filter,
+                                          jobs->holder)))
+            return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
+    }
+    /* [Mail(42), Mail(43)]: deleting the holder would lose someone else's job. */
+    if (is_selected && would_lose_others)
+        return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
+    return 0;
+}
+
+/* Returns the operator's filter without the conditions that do not apply to embedded jobs. */
+static jobq__selection selection_for_embedded(const jobq__erasure *erasure, bool is_holder_selected)
+{
+    jobq__selection selection = erasure->selection;
+
+    selection.until_ms = 0; /* they have no push time to compare */
+    /* With a filter for the name Mail and user 42, the chain [Mail(42), Invoice(42)] may be erased.
+     * Invoice(42) must not count as someone else's job merely because of its name. */
+    if (is_holder_selected)
+        selection.filter.name = NULL;
+    return selection;
+}
+
+/* Asks the eraser for the job's embedded jobs, and decides whether the job stays. */
+static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
+{
+    const jobq_eraser *eraser = &erasure->run->queue->eraser;
+    const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
+    jobq_embedded_jobs jobs = {.erasure = erasure,
+                               .holder = job,
+                               .selection = selection_for_embedded(erasure, is_selected)};
+    char problem[JOBQ_SKIP_REASON_SIZE] = "";
+
+    jobs.erases_error_copies = is_selected && job->record->state == JOBQ_DEAD;
+    if (jobs.erases_error_copies && chord.p)
+        jobs.error = jobq__id_set_add(&erasure->error_copies, chord);
+
+    jobq__origin_write(&jobs.origin, job->record->id, &job->header, job->record->body);
+    if (jobs.origin.failed)
+        jobs.error = jobq__error_nomem();
+    else
+        eraser->list_embedded(eraser->user_data, job, &jobs, problem);
+    jobq__buf_free(&jobs.origin);
+
+    if (*problem) {
+        memcpy(erasure->eraser_problem, problem, sizeof(problem));
+        return keep_job(erasure, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
+    }
+    return jobs.error < 0 ? jobs.error : decide_about_holder(erasure, &jobs, is_selected);
+}
+
+/* Decides whether the job must stay because of jobs that are embedded in it. `is_selected` says
+ * whether it would otherwise be erased. Other jobs are examined too, as they may embed a match. */
+int jobq__erasure_examine_embedded(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
+{
+    const jobq_record *record = job->record;
+    const char *queue = erasure->selection.filter.queue;
+    const bool has_payload = record->body.n > 0;
+
+    /* An adapter marks the jobs that its eraser has to examine. */
+    if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
+        return 0;
+    if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
+        return 0;
+    if (jobq__eraser_handles_job(erasure->run, job))
+        return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
+    /* Without its eraser, there is no telling whose jobs the payload contains. */
+    return is_selected || has_payload ? keep_job(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
+}

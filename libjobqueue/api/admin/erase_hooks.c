@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This module
+ * deletes their "failure hooks". A hook is an internal job that runs a dead job's `failed`
+ * callback. It must be erased too, because it contains the dead job's error message.
+ */
+#include "api/admin/erase_hooks.h"
+
+#include <jobqueue/sys/array.h>
+
+#include "api/admin/list.h"
+#include "core/job/failure_hook.h"
+
+enum { PAGE_ITEMS = 100 };
+
+/* Deletes a hook unless it has just started. Its job is added to `jobs_with_erased_hook`, so that
+ * the framework is later told to do the hook's cleanup, such as releasing locks. */
+static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
+{
+    int result = 0;
+    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
+                                   .count = 1, .results = &result};
+    const int rc = jobq__store_update_jobs(erasure->store, &deletion);
+
+    return rc < 0 || result < 0 ? rc
+                                : jobq__id_set_add(&erasure->run->jobs_with_erased_hook, job_id);
+}
+
+/* Returns 1 if the erasure applies to the hook of the job `job_id`, 0 if not, or an error code. */
+static int is_hook_selected(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
+{
+    /* The hook's contents under the dead job's id and queue, in a form that the filter can test. */
+    const jobq_push contents = {.id = job_id,
+                                .queue = jobq__failure_hook_source_queue(hook->queue),
+                                .name = hook->name,
+                                .header = hook->header,
+                                .body = hook->body};
+
+    if (jobq__erasure_erases_job(erasure, job_id))
+        return 1;
+    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
+     * It cannot match by an argument, because its payload is not that of the job. */
+    if (erasure->selection.filter.arg || jobq__erasure_keeps_job(erasure, job_id))
+        return 0;
+    return jobq__selection_matches_push(&erasure->selection, &contents, hook->enqueued_at_ms);
+}
+
+/* A running hook cannot be deleted, and is reported to the user instead. */
+static int delete_hook_if_selected(jobq__erasure *erasure, const jobq_record *hook,
+                                   jobq_slice job_id)
+{
+    const int matches = is_hook_selected(erasure, hook, job_id);
+
+    if (matches <= 0)
+        return matches;
+    if (hook->state != JOBQ_RESERVED)
+        return delete_waiting_hook(erasure, hook, job_id);
+    jobq__action_skip(erasure->run,
+                      "the failure hook of job \"%s\" is running; repeat this when it has ended",
+                      (const char *)job_id.p);
+    return 0;
+}
+
+static int delete_hooks_of_page(void *context, const jobq_batch *page)
+{
+    jobq__arena arena = {0};
+    int rc = 0;
+
+    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
+        jobq__dead_job job = {0};
+
+        if (jobq__failure_hook_read(hook->body, &arena, &job))
+            rc = delete_hook_if_selected(context, hook, job.id);
+    }
+    jobq__arena_free(&arena);
+    return rc;
+}
+
+/* Hooks wait in internal queues. */
+int jobq__erasure_delete_hooks(jobq__erasure *erasure, bool includes_running)
+{
+    static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
+    jobq_batch queues = {0};
+    int rc = jobq__store_all_queues(erasure->store, &queues);
+
+    for (const jobq_record *listed = queues.first; listed; listed = listed->next) {
+        for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
+            const jobq_list_params hooks = {
+                .queue = listed->queue, .state = states[i], .limit = PAGE_ITEMS};
+
+            if (jobq__queue_is_internal(listed->queue) &&
+                (includes_running || states[i] != JOBQ_RESERVED))
+                rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
+        }
+    }
+    jobq__batch_free(&queues);
+    return rc;
+}
