@@ -26,16 +26,6 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
  * state. */
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out);
-/* When a job fails for good, an internal job, the `hook`, runs its `failed` callback. This loads
- * the failed job for that callback. If it has since been retried or deleted, the details of the
- * failure come from the hook's payload. */
-int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
-
-/* Copies a job into one block in the arena, so that a worker can send it to the child process that
- * runs the `failed` callback. Returns an absent slice if out of memory. */
-jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena);
-/* The reverse of jobq__info_pack. Returns NULL if out of memory. */
-jobq_info *jobq__info_unpack(jobq_slice packed);
 
 /* ---- one page -------------------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "api/admin/list.h"
+#include "api/admin/dead_job.h"
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 

@@ -12,7 +12,7 @@
  */
 #include "worker/scheduler/hook_job.h"
 
-#include "api/admin/list.h"
+#include "api/admin/dead_job.h"
 #include "core/job/failure_hook.h"
 #include "util/error.h"
 #include "worker/scheduler/job_table.h"
