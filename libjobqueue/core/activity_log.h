@@ -3,7 +3,7 @@
  * The activity log is the store's table of statistics over time, which workers write and the
  * dashboard reads. This file defines its kinds of entries.
  *
- * An entry (jobq_activity in driver/interface.h) is identified by its kind, queue, time and label.
+ * An entry (jobq_activity in driver/interface/) is identified by its kind, queue, time and label.
  * Its values are a few counters (`sums`), a maximum (`peak`) and some bytes (`data`). When several
  * workers write the same entry, the store adds the sums and keeps the greatest peak. The kind
  * determines what the values mean. For example, the SendMail jobs from 10:20 to 10:30:
@@ -21,7 +21,7 @@
 /* ---- kinds of entries ------------------------------------------------------------------------ */
 
 /* These numbers are stored, so they must not change. One more kind, JOBQ_ACTIVITY_METRICS, holds
- * each queue's metrics per minute (metrics.h). driver/interface.h defines it, so its number is
+ * each queue's metrics per minute (metrics.h). driver/interface/ defines it, so its number is
  * skipped here. */
 enum {
     /* Recently completed jobs, which can thus be listed after their deletion (history.h).

@@ -4,7 +4,7 @@
  * that holds the jobs, and a DSN is its URL. This layer connects on first use and after a fork,
  * validates arguments, and splits requests that exceed the driver's limit.
  *
- * Most jobq__store_* functions wrap one driver operation. driver/interface.h has the details of
+ * Most jobq__store_* functions wrap one driver operation. driver/interface/ has the details of
  * those operations and their parameter structs. The last sections here are helpers for drivers.
  *
  * Functions that return int return 0 or a negative error code unless stated otherwise. A slice (a

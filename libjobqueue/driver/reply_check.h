@@ -2,7 +2,7 @@
  *
  * Validates what a driver has read from its database, so that the layers above can rely on it even
  * if the server is faulty or its data is damaged. store_*.c calls these functions after the
- * driver's operations, whose parameter structs (driver/interface.h) hold both request and reply.
+ * driver's operations, whose parameter structs (driver/interface/) hold both request and reply.
  */
 #ifndef JOBQ_DRIVER_REPLY_CHECK_H
 #define JOBQ_DRIVER_REPLY_CHECK_H

@@ -4,7 +4,7 @@
  * of one call, so that the drivers need not, and checks what the driver has read.
  *
  * The map holds the state of concurrency and rate limits, schedules and batches. The library reads
- * some keys, decides what to do, and then commits its changes. interface.h documents the
+ * some keys, decides what to do, and then commits its changes. interface/ documents the
  * parameters.
  */
 #include "driver/store_call.h"

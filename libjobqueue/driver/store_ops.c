@@ -7,7 +7,7 @@
  * 2. connects if necessary and calls the driver's operation X (CALL_DRIVER), and
  * 3. rejects or corrects implausible results, which damaged data could cause (reply_check.c).
  *
- * interface.h documents the operations and their parameters. Those that need more than this pattern
+ * interface/ documents the operations and their parameters. Those that need more than this pattern
  * have store_*.c files of their own.
  */
 #include <jobqueue/inspect.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets a worker that serves many queues find those that have work, without polling each one. The
- * worker passes the sorted names in a jobq_watch (interface.h). The driver calls jobq__watch_clear,
+ * worker passes the sorted names in a jobq_watch (interface/). The driver calls jobq__watch_clear,
  * and then jobq__watch_report for each queue in which it finds work.
  */
 #ifndef JOBQ_DRIVER_WATCH_H

@@ -4,7 +4,7 @@
  * sql/functions/exchange.sql, it settles the worker's finished jobs, that is, stores their outcomes
  * (settle.c), and reserves up to `want` new jobs (reserve.c).
  *
- * The entry point is jobq__pgsql_exchange, at the end. Its jobq_exchange (driver/interface.h) holds
+ * The entry point is jobq__pgsql_exchange, at the end. Its jobq_exchange (driver/interface/) holds
  * both the request and the reply. try_exchange builds the arguments and makes the call, and
  * read_result decodes the rows.
  */

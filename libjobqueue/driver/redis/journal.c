@@ -9,7 +9,7 @@
  *
  * An encoded entry has five single bytes, `count` (4 bytes), `mark` (8) and four strings, each
  * preceded by its length. This file only copies the fields; jobq_journal_entry in
- * driver/interface.h says what they mean.
+ * driver/interface/ says what they mean.
  */
 #include <jobqueue/sys/array.h>
 

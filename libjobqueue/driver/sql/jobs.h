@@ -2,7 +2,7 @@
  *
  * Converts between jobs and table rows, for all SQL drivers. Each function lists the columns that
  * the driver's query must have, in order. A column is named after the field of jobq_record
- * (driver/interface.h) that it fills. rows.h describes how a driver passes its result.
+ * (driver/interface/) that it fills. rows.h describes how a driver passes its result.
  */
 #ifndef JOBQ_DRIVER_SQL_JOBS_H
 #define JOBQ_DRIVER_SQL_JOBS_H

@@ -2,7 +2,7 @@
  *
  * Converts between journal entries and table rows, for all SQL drivers. The journal is a queue's
  * log of job events, such as "job 7 is done". Workers read it to update limits, batches and chains.
- * jobq_journal_entry (driver/interface.h) describes the fields.
+ * jobq_journal_entry (driver/interface/) describes the fields.
  */
 #include "driver/sql/sql.h"
 #include "util/error.h"

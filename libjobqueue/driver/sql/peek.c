@@ -5,7 +5,7 @@
  *
  * The request has several ranges, such as "the first 10 jobs of customer 7". One query answers them
  * all. Each row starts with the index of its range, and the rows of a range are adjacent.
- * jobq_peeked_job (driver/interface.h) describes the other columns.
+ * jobq_peeked_job (driver/interface/) describes the other columns.
  */
 #include "driver/sql/sql.h"
 #include "util/error.h"

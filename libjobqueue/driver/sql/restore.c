@@ -2,7 +2,7 @@
  *
  * Converts a job with its complete state to the parameters of an INSERT. The SQL drivers use this
  * when `jobqueue copy` brings jobs from another store. Their statements all take the parameters in
- * this order. jobq_record (driver/interface.h) describes the fields.
+ * this order. jobq_record (driver/interface/) describes the fields.
  */
 #include "driver/sql/sql.h"
 #include <jobqueue/sys/array.h>

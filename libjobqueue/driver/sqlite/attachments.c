@@ -2,7 +2,7 @@
  *
  * Changes and reads a job's attachments: the key-value pairs that hold the saved results of its
  * steps (parts of a handler that a retry does not repeat) and the signals (messages) that were sent
- * to it. One call (jobq_attachments in driver/interface.h) does the following in one transaction,
+ * to it. One call (jobq_attachments in driver/interface/) does the following in one transaction,
  * as far as it is asked to:
  *
  * 1. It finds the job. If the caller is a worker, that must still hold the job's reservation.

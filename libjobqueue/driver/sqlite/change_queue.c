@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Moves waiting or dead jobs to another queue for `jobqueue move`, in one transaction
- * (jobq_queue_change in driver/interface.h).
+ * (jobq_queue_change in driver/interface/).
  *
  * A job keeps its row, whose primary key is `seq`. A waiting job also has an index entry, a row in
  * the table of ready, delayed or blocked jobs. That is deleted, and inserted again for the target.

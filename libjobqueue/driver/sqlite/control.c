@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The operations with which an operator pauses queues, restarts workers, cancels jobs and clears a
- * queue. driver/interface.h describes their parameters.
+ * queue. driver/interface/ describes their parameters.
  *
  * Changes that concern workers increment a counter, the control version, which each worker compares
  * with the last value it saw. A restart also increments a second counter, the generation, which

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Inserts jobs that were read from another store, with their state, counters and history unchanged
- * (jobq_restore in driver/interface.h). It also inserts that store's journal entries: the job
+ * (jobq_restore in driver/interface/). It also inserts that store's journal entries: the job
  * events that limits and batches have not processed yet (journal.c). `seq` is a job's new primary
  * key.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * An operator's actions on jobs that are given by id: retry a dead job, run a delayed job now, or
- * delete a job (jobq_update_params in driver/interface.h). One query decides for each job whether
+ * delete a job (jobq_update_params in driver/interface/). One query decides for each job whether
  * the action is allowed. A dry run stops there. `seq` is a job's primary key.
  */
 #include <jobqueue/inspect.h>

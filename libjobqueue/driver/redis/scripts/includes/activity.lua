@@ -3,7 +3,7 @@
 -- Stores the activity log, in which workers record what they have done, such as metrics. Its keys
 -- are store-wide, so that one script can read the entries of all queues on a Cluster too.
 --
--- An entry (jobq_activity in driver/interface.h) is identified by its kind, queue, time and label.
+-- An entry (jobq_activity in driver/interface/) is identified by its kind, queue, time and label.
 -- It holds four sums, a peak (a maximum, such as the longest run time) and opaque data, whose
 -- meaning depends on the kind. Its weight, usually 1, stands for its size: reading and trimming are
 -- limited by total weight instead of by the number of entries.

@@ -9,7 +9,7 @@
 --      The job's admission flags now say that it counts against the limit.
 --   3. The job ends. The journal gets a change of those flags, so the coordinator admits the next.
 --
--- The admission flags (JOBQ_ADMISSION_* in driver/interface.h) are 0 for a job without limits:
+-- The admission flags (JOBQ_ADMISSION_* in driver/interface/) are 0 for a job without limits:
 --
 --   ADMITTED      the job has passed its limits, and counts against them
 --   ORDERED       it keeps its turn in its group while it waits for a retry

@@ -15,7 +15,7 @@
 -- The caller has read the jobs with peek.lua, and a job that has changed since is skipped. Each
 -- move is reported in the journal, the queue's event log, as an arrival in the new lane.
 --
--- A move (jobq_move in driver/interface.h) has these arguments:
+-- A move (jobq_move in driver/interface/) has these arguments:
 --
 --   id                             the job's id
 --   old_lane, old_time, old_flags  what peek.lua returned: its lane, due time and admission flags

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * How a driver holds jobs back for concurrency and rate limits.
+ *
+ * Limits count jobs by "group", a name such as a customer's. A job that has a group waits in the
+ * state "blocked" until it is "admitted", that is, made ready. The driver knows no limits: the
+ * library's coordinator decides (doc/internals/coordination.md).
+ *
+ * 1. The driver reports newly blocked jobs as an "arrival" in the queue's event log (journal.h).
+ * 2. The coordinator may look at those jobs (jobq_peek).
+ * 3. With kv_commit (kv.h), it admits some (jobq_admission) or reorders them (jobq_move).
+ *
+ * A slice is "absent" if its pointer is NULL.
+ */
+#ifndef JOBQ_DRIVER_INTERFACE_ADMISSION_H
+#define JOBQ_DRIVER_INTERFACE_ADMISSION_H
+
+#include "driver/interface/record.h"
+
+/* The flags that are stored with each job. */
+enum {
+    JOBQ_ADMISSION_ADMITTED = 1, /* the job may be ready or reserved */
+    JOBQ_ADMISSION_ORDERED = 2,  /* the job keeps its turn while it waits for a retry */
+    /* A rate limit has allowed one start, so a second delivery needs a new admission. Drivers only
+     * store this flag. */
+    JOBQ_ADMISSION_RATE_LIMITED = 4,
+    JOBQ_ADMISSION_STARTED = 8, /* set by JOBQ_OP_STARTED */
+    /* Marks a blocked job whose removal the coordinator must learn of, such as a paused job at the
+     * front of a group that runs in order. Drivers need no code for this flag, because they write a
+     * journal entry whenever they remove or replace a job that has any flag. */
+    JOBQ_ADMISSION_WATCHED = 16
+};
+
+/* A lane is a separate waiting list within a group. For example, if SendMail jobs are paused, those
+ * of the group "tenant-1" move to their own lane, so that its other jobs can run.
+ *
+ * A stored job's `group` field holds the name of its lane: the group that it was pushed with,
+ * optionally followed by this byte and a suffix of printable ASCII. To a driver, each lane is a
+ * group of its own, except that a manual retry removes the suffix, and that listing a group
+ * includes all of its lanes. */
+enum { JOBQ_LANE_SEPARATOR = 2 };
+
+enum {
+    JOBQ_GROUP_MAX = 128, /* bytes in the name of a group */
+    JOBQ_LANE_MAX = 248   /* bytes in the name of a lane */
+};
+
+/* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
+ * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. The admitted jobs themselves are
+ * not reported in the journal. */
+typedef struct {
+    jobq_slice group;
+    int64_t count; /* at least 1 */
+    int64_t mark;  /* the core's own bookkeeping, which the shortfall entry returns */
+    uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
+} jobq_admission;
+
+/* What the coordinator needs to know about a waiting job in order to choose the next one. */
+typedef struct {
+    jobq_slice id, name, header, lane;
+    jobq_slice body;    /* only if it was requested */
+    uint8_t admission;  /* JOBQ_ADMISSION_* */
+    bool was_attempted; /* it has failures, crashes, releases or suspensions */
+    int64_t enqueued_at_ms;
+    /* These fields order the blocked jobs of a lane, and are comparable between lanes: */
+    bool goes_first;
+    uint8_t priority;
+    int64_t available_at_ms, sequence;
+} jobq_peeked_job;
+
+/* Selects the first `limit` blocked jobs of one lane, in the order in which they would be admitted.
+ * If `lane` is absent, it instead selects up to `limit` ready jobs that are admitted, were not
+ * rescued, and have a priority below `below_priority`, lowest priority first. */
+typedef struct {
+    jobq_slice lane;
+    uint8_t below_priority;
+    size_t limit; /* 1 to JOBQ_KV_MAX_ITEMS */
+
+    /* Output, allocated in the batch. A count below `limit` means that there are no other jobs. */
+    jobq_peeked_job *jobs;
+    size_t count;
+} jobq_peek_range;
+
+/* Reads waiting jobs, with many lanes per round trip. It takes no locks, and sees every change
+ * that was committed before it began. */
+typedef struct {
+    jobq_slice queue;
+    jobq_peek_range *ranges; /* distinct lanes, or a single range without a lane */
+    size_t range_count;      /* 1 to JOBQ_KV_MAX_ITEMS */
+    bool with_bodies;        /* for blocked jobs only */
+    jobq_batch *out;
+} jobq_peek;
+
+/* Moves a job that `peek` has returned to `lane`, where it is blocked at exactly the given
+ * position, and writes an arrival. If the job was ready, it loses its admission: the driver also
+ * writes a JOBQ_JOURNAL_CHANGE for the old lane, with new_admission 0. Nothing else about the job
+ * changes.
+ *
+ * The move is skipped if the job is locked, or no longer has the queue, state, lane and
+ * available_at_ms with which it was peeked. */
+typedef struct {
+    const jobq_peeked_job *job;
+    jobq_slice lane; /* may be the job's current lane */
+    int64_t available_at_ms;
+    bool goes_first;
+    uint8_t admission; /* its new flags: 0 or JOBQ_ADMISSION_WATCHED */
+} jobq_move;
+
+#endif

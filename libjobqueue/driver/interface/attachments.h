@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parameters of the driver operation `attachments`, which atomically changes and then reads a
+ * job's attachments (doc/internals/driver-contract.md).
+ *
+ * Attachments hold the results of the job's steps (parts of a handler that a retry does not repeat)
+ * and the signals (messages) that were sent to it. To a driver, they are an ordered map of opaque
+ * keys and values, which is deleted with the job.
+ *
+ * A slice is "absent" if its pointer is NULL.
+ */
+#ifndef JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H
+#define JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H
+
+#include "driver/interface/record.h"
+
+enum { JOBQ_ATTACHMENT_KEY_MAX = 255, JOBQ_ATTACHMENT_MAX_WRITES = 1024 };
+
+typedef struct {
+    jobq_slice queue, id;
+    /* If `worker` is present, the job must be reserved by it under `token`. */
+    jobq_slice worker;
+    jobq_lease_token token;
+    const jobq_kv *writes; /* distinct keys; an absent value deletes the key */
+    size_t write_count;
+    bool only_new; /* write nothing if one of the keys exists */
+    bool no_wait;  /* as in jobq_kv_commit, for the job's row */
+    /* With a lease: the key that the job awaits from now on, unless that key exists. Absent = none.
+     * A later write of this key ends the wait; see jobq_settlement.awaits. */
+    jobq_slice awaited;
+    bool read; /* return all attachments */
+    jobq_batch *out;
+
+    /* Output. `result` is 0, or says why nothing was changed or read: JOBQ_ELEASE, JOBQ_EEXISTS
+     * (only_new) or JOBQ_ENOTFOUND (there is no such job, or a write found it done). */
+    int result;
+    jobq_slice awaited_value; /* present if the key `awaited` exists */
+    jobq_kv *items;           /* with `read`: in key order, allocated in `out` */
+    size_t item_count;
+    int64_t now_ms;
+} jobq_attachments;
+
+#endif

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parameters of the driver operations `kv_read` and `kv_commit`, the coordinator's storage. The
+ * coordinator is the part of the library that applies limits, fires schedules and advances chains
+ * and batches.
+ *
+ * A driver keeps three things per queue: an ordered map of opaque keys and values, a log of job
+ * events (journal.h), and the "claim", an expiring lock that lets one process at a time update
+ * both. One run of the coordinator has these steps (doc/internals/coordination.md):
+ *
+ * 1. kv_read takes the claim, and returns keys and journal entries. For example, an "arrival" entry
+ *    says that 3 jobs of the group "acme" have begun to wait for a limit.
+ * 2. The coordinator decides what to do, such as to "admit" 2 of them, which makes them ready.
+ * 3. kv_commit stores the decision, deletes the processed entries, and releases the claim.
+ *
+ * A slice is "absent" if its pointer is NULL.
+ */
+#ifndef JOBQ_DRIVER_INTERFACE_KV_H
+#define JOBQ_DRIVER_INTERFACE_KV_H
+
+#include "driver/interface/admission.h"
+#include "driver/interface/journal.h"
+#include "driver/interface/push.h"
+#include "driver/interface/queue_status.h"
+
+/* The limits that the store layer enforces for one call. A read without a claim may ask for any
+ * number of journal entries and arrivals. */
+enum {
+    JOBQ_KV_MAX_KEY = 512,    /* bytes */
+    JOBQ_KV_MAX_KEYS = 16384, /* keys read, or keys written */
+    JOBQ_KV_MAX_RANGES = 8,   /* ranges read */
+    JOBQ_KV_MAX_ITEMS = 1000  /* any other list or limit, and the total of admitted jobs */
+};
+
+/* Reads the keys from `from` (inclusive) to `to` (exclusive) in ascending order. */
+typedef struct {
+    jobq_slice from, to;
+    size_t limit;
+
+    /* Output, allocated in the batch: */
+    jobq_kv *items;
+    size_t count;
+    bool more; /* `limit` or max_bytes ended the read, so more keys may follow */
+} jobq_kv_range;
+
+/* Reads a queue's keys and journal, after optionally taking its claim. */
+typedef struct {
+    jobq_slice queue;
+    /* If `claim` is not 0, it becomes the queue's claim token for claim_ms, unless another claim
+     * has not expired yet. `force` replaces an unexpired claim too. */
+    int64_t claim, claim_ms;
+    bool force;
+    jobq_kv *keys; /* the driver sets each value */
+    size_t key_count;
+    jobq_kv_range *ranges;
+    size_t range_count;
+    size_t max_entries;  /* journal entries other than arrivals, oldest first */
+    size_t max_arrivals; /* arrivals, ordered by group */
+    /* Only arrivals of groups that sort after this one are returned. Absent = all groups. */
+    jobq_slice arrivals_after;
+    /* A size limit for the journal and for each range. The item that reaches it is still
+     * returned. */
+    size_t max_bytes;
+    jobq_batch *out;
+
+    /* Output: */
+    bool claim_refused; /* another process has the claim, so nothing was read */
+    int64_t now_ms;
+    int64_t wake_at_ms; /* `wake_at_ms` and `flags` of the last commit that had a claim */
+    uint8_t flags;
+    jobq_journal_entry *entries, *arrivals; /* allocated in the batch */
+    size_t entry_count, arrival_count;
+} jobq_kv_read;
+
+enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
+
+/* When a commit waits for replicas. Drivers whose server decides that ignore it. */
+enum {
+    JOBQ_REPLICAS_LIKE_PUSH, /* whenever a push would wait */
+    JOBQ_REPLICAS_NO_WAIT,   /* never: if a failover loses the commit, its work is repeated */
+    /* Later commits to other queues depend on this commit. If pushes wait for replicas, and a
+     * failover could lose this commit but keep the later ones, the driver waits briefly for the
+     * replicas. It sets `unreplicated` if they do not confirm the commit. */
+    JOBQ_REPLICAS_BEFORE_OTHER_QUEUES
+};
+
+/* Changes one queue atomically. */
+typedef struct {
+    jobq_slice queue;
+    /* If not 0, the commit applies only if this is still the queue's claim token, whether or not
+     * the claim has expired. It then releases the claim and stores `wake_at_ms` and `flags`. */
+    int64_t claim;
+    int64_t wake_at_ms;    /* when the coordinator must next run; 0 = never */
+    uint8_t flags;         /* JOBQ_QUEUE_* */
+    const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
+    size_t write_count;
+    /* An optional compare-and-swap condition for a commit with a claim: one of the keys in
+     * `writes`, and the value that was read (empty if there was none). It is needed because a view
+     * (tx_dialect.h) writes keys without taking the claim. A driver that supports views locks the
+     * key, and reports JOBQ_COMMIT_CLAIM_LOST if the value has changed. */
+    jobq_kv expected;
+    /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
+    const jobq_journal_entry *entries, *arrivals;
+    size_t entry_count, arrival_count;
+    const jobq_slice *messages; /* appended to the journal in this order */
+    size_t message_count;
+    /* Jobs to push to this queue, without a guard. Each gets its own result. A rejected job does
+     * not fail the commit, except as `must_fit` says. They all have fresh_id and
+     * JOBQ_DUPLICATE_KEEP, unless the driver implements `deferred_queues` (see
+     * jobq_push.deferred). */
+    jobq_push *pushes;
+    size_t push_count;
+    bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
+    /* Fail with JOBQ_EBUSY if a row that the pushes or `expected` need stays locked for more than
+     * a few milliseconds. */
+    bool no_wait;
+    /* The commit advances work that is already stored, so a store that is out of memory should
+     * accept it. A claim implies this, unless `must_fit` is set. */
+    bool helps_to_drain;
+    /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. Apply these before
+     * `admissions`. */
+    const jobq_move *moves;
+    size_t move_count;
+    const jobq_admission *admissions; /* the groups are distinct */
+    size_t admission_count;
+    uint8_t replicas; /* JOBQ_REPLICAS_* */
+
+    /* Output: */
+    int result;        /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
+    bool unreplicated; /* initially false; see JOBQ_REPLICAS_BEFORE_OTHER_QUEUES */
+    int64_t now_ms;
+    jobq_queue_status status; /* after a successful commit that had a claim */
+} jobq_kv_commit;
+
+#endif
