@@ -6,7 +6,7 @@ setup() {
     LIBRARY=$BATS_TEST_TMPDIR/libjobqueue
     mkdir -p "$LIBRARY/core/job"
     cp -R "$ROOT"/libjobqueue/{embed-*.sh,driver,include} "$LIBRARY"
-    cp "$ROOT/libjobqueue/core/job/retry.h" "$LIBRARY/core/job"
+    cp "$ROOT/libjobqueue/core/job/reason.h" "$LIBRARY/core/job"
     chmod -R u+w "$LIBRARY"
 }
 

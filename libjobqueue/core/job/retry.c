@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The retry policy. jobq__retry_decide, at the end of this file, turns the outcome of a run, such
- * as "timed out", into a disposition, such as "retry in 10 s". The caller then writes that to the
- * store; the write is called a settlement. The earlier sections merge a job's options into its
- * `policy`, check whether it may start, and compute how long it is kept after it has ended.
+ * as "timed out", into a disposition, such as "retry in 10 s". It calls one decide_* function
+ * per outcome. `policy` has the job's effective options.
  *
  * The decision depends on the job's counters. `failures` and `crashes` use up its tries. These do
  * not:
@@ -17,16 +16,7 @@
  */
 #include "core/job/retry.h"
 
-#include <string.h>
-
 #include "core/job/backoff.h"
-
-enum {
-    SNOOZE_HANDOVER_MS = 1000, /* the delay if another worker has the missing handler */
-    TRACKED_MIN_MS = 3600000   /* how long the `track` option keeps a result, at least */
-};
-/* The delays of a job for which no worker has a handler: 10 s, doubling up to one minute. */
-static const jobq__backoff snooze_backoff = {.exponential = true, .list_ms = {10000, 60000}};
 
 /* ---- outcomes and counters ------------------------------------------------------------------- */
 
@@ -34,11 +24,6 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
 {
     return outcome != JOBQ_OUTCOME_UNSTARTED && outcome != JOBQ_OUTCOME_UNDECODABLE &&
            outcome != JOBQ_OUTCOME_UNKNOWN_NAME && outcome != JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-}
-
-bool jobq__job_was_attempted(const jobq_counters *counters)
-{
-    return counters->failures || counters->crashes || counters->releases || counters->suspensions;
 }
 
 /* Gives a job all its tries again, for example because it has made progress by finishing a step. */
@@ -65,285 +50,21 @@ void jobq__retry_count_interrupted_step(jobq_counters *counters)
     counters->stalls = 1;
 }
 
-/* Whether this run adds an entry to the list of attempts that is stored with the job. */
-bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
+/* Returns why the job may not be retried, or 0 if it may. */
+int jobq__retry_exhausted_reason(const jobq__policy *policy, const jobq_counters *counters,
+                                 jobq_outcome last, bool past_deadline)
 {
-    if (outcome == JOBQ_OUTCOME_UNSTARTED)
-        return false;
-    /* A completed job needs an entry only if it is kept with its details. */
-    if (outcome == JOBQ_OUTCOME_DONE ||
-        (outcome == JOBQ_OUTCOME_TIMED_OUT && settlement->op == JOBQ_OP_DONE))
-        return settlement->keep_ms > 0 && !settlement->keep_tombstone;
-    /* Snoozes and suspensions can repeat often, and are recorded only if they end the job. */
-    if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
-        return settlement->op == JOBQ_OP_DEAD;
-    if (outcome == JOBQ_OUTCOME_SUSPENDED)
-        return settlement->op == JOBQ_OP_DEAD;
-    return true;
-}
+    const bool out_of_tries =
+        jobq__policy_reached(policy->tries, counters->failures + counters->crashes);
 
-/* ---- effective options ----------------------------------------------------------------------- */
-
-static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
-                                    size_t offset)
-{
-    return handler && handler->is_set[offset] ? handler : worker;
-}
-
-/* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
-#define EFFECTIVE(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
-
-static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
-                                 const jobq_conf *handler)
-{
-    policy->tries = EFFECTIVE(tries);
-    policy->tries_given =
-        jobq__conf_is_set(worker, tries) || (handler && jobq__conf_is_set(handler, tries));
-    policy->timeout_ms = EFFECTIVE(timeout_ms);
-    policy->backoff = EFFECTIVE(backoff);
-    policy->max_crashes = EFFECTIVE(max_crashes);
-    policy->max_releases = EFFECTIVE(max_releases);
-    policy->keep_done_ms = EFFECTIVE(keep_done_ms);
-    policy->keep_dead_ms = EFFECTIVE(keep_dead_ms);
-    policy->fail_on_timeout = EFFECTIVE(fail_on_timeout);
-    policy->timeout_grace_ms = worker->s.timeout_grace_ms;
-    policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
-    policy->record_starts_from = worker->s.record_starts_from;
-    policy->jitter = EFFECTIVE(jitter);
-    policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
-    policy->keeps_log = worker->s.job_log && !policy->error_class_only;
-}
-
-void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options)
-{
-    if (!options)
-        return;
-    if (jobq__conf_is_set(options, tries))
-        policy->tries = options->s.tries;
-    if (jobq__conf_is_set(options, backoff))
-        policy->backoff = options->s.backoff;
-    if (jobq__conf_is_set(options, timeout_ms))
-        policy->timeout_ms = options->s.timeout_ms;
-    if (jobq__conf_is_set(options, fail_on_timeout))
-        policy->fail_on_timeout = options->s.fail_on_timeout;
-}
-
-static int64_t max_ms(int64_t a_ms, int64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
-}
-
-/* A relative deadline, such as "in an hour", counts from `deadline_base_ms`. That is the time of
- * the push, or of the latest manual retry or replacement. */
-static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)
-{
-    return relative ? deadline_base_ms + ms : ms;
-}
-
-/* `header` holds the options that the job was pushed with. They override all others. */
-static void apply_push_options(jobq__policy *policy, const jobq__header *header,
-                               int64_t deadline_base_ms)
-{
-    if (header->has_tries) {
-        policy->tries = header->tries;
-        policy->tries_given = true;
-    }
-    if (header->has_record_starts_from)
-        policy->record_starts_from = header->record_starts_from;
-    if (header->has_timeout)
-        policy->timeout_ms = header->timeout_ms;
-    if (header->has_backoff) {
-        policy->backoff = (jobq__backoff){.exponential = header->backoff_exponential};
-        policy->backoff.count = header->backoff_exponential ? 0 : header->backoff_count;
-        memcpy(policy->backoff.list_ms, header->backoff_ms, sizeof(policy->backoff.list_ms));
-    }
-    if (header->has_retry_until)
-        policy->retry_until_at_ms = resolve_deadline(
-            header->retry_until_ms, header->retry_until_relative, deadline_base_ms);
-    if (header->has_expires)
-        policy->expires_at_ms =
-            resolve_deadline(header->expires_ms, header->expires_relative, deadline_base_ms);
-    policy->drop_expired = header->drop_expired;
-    policy->in_flow = header->flow.id.p != NULL;
-    policy->until_started = header->until_started;
-}
-
-/* Applies what the store keeps outside the header. Two push options extend the retention: `track`
- * keeps the result for the producer to read, and `idempotent_for` (dedup_ms) keeps the id in
- * use. */
-void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
-{
-    policy->has_attachments = record->has_attachments; /* stored steps or signals */
-    policy->tracked = record->tracked;
-    policy->dedup_ms = record->dedup_ms;
-    if (policy->tracked)
-        policy->keep_done_ms = max_ms(policy->keep_done_ms, TRACKED_MIN_MS);
-}
-
-void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
-                       const jobq__header *header, int64_t deadline_base_ms)
-{
-    memset(policy, 0, sizeof(*policy));
-    if (worker) {
-        apply_worker_options(policy, worker, handler);
-    } else {
-        jobq_conf defaults = {.scope = JOBQ_SCOPE_WORKER};
-
-        jobq__settings_default(&defaults.s);
-        apply_worker_options(policy, &defaults, handler);
-    }
-    jobq__policy_apply_header(policy, header, deadline_base_ms);
-}
-
-void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
-                               int64_t deadline_base_ms)
-{
-    if (header)
-        apply_push_options(policy, header, deadline_base_ms);
-    if (policy->retry_until_at_ms && !policy->tries_given)
-        policy->tries = 0; /* unlimited: only the deadline applies */
-    /* A framework can retry a job with a new payload. Each such "revision" adds a try. */
-    if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
-        policy->tries += header->extra_tries;
-}
-
-/* ---- limits ---------------------------------------------------------------------------------- */
-
-/* A limit of 0 means unlimited. */
-static bool reached(int64_t limit, int64_t count)
-{
-    return limit > 0 && count >= limit;
-}
-
-/* A time of 0 means never. */
-static bool is_past(int64_t at_ms, int64_t now_ms)
-{
-    return at_ms != 0 && now_ms >= at_ms;
-}
-
-/* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
- * last attempt determines the reason, whichever limit was reached. */
-static int reason_if_limit_reached(const jobq__policy *policy, const jobq_counters *counters,
-                                   jobq_outcome last, bool past_deadline)
-{
-    const bool out_of_tries = reached(policy->tries, counters->failures + counters->crashes);
-
-    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, counters->crashes))
+    if (!out_of_tries && !past_deadline &&
+        !jobq__policy_reached(policy->max_crashes, counters->crashes))
         return JOBQ__REASON_NONE;
     if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
         return JOBQ__REASON_CRASHED;
     if (last == JOBQ_OUTCOME_TIMED_OUT)
         return JOBQ__REASON_TIMED_OUT;
     return past_deadline ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
-}
-
-/* Like reason_if_limit_reached, for a job that is about to run again. Tries are normally checked
- * when an attempt ends. This second check catches crashes that the store counted when it requeued a
- * dead worker's jobs, and limits that have been lowered since. */
-static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counters *counters,
-                                  int64_t now_ms)
-{
-    /* A job that has slept in a step may continue after retry_until, so the deadline never counts
-     * as passed for it here. reject_late_retry applies the deadline to such jobs. */
-    const int64_t before_any_deadline_ms = 0;
-    const bool past_deadline =
-        is_past(policy->retry_until_at_ms, counters->suspensions ? before_any_deadline_ms : now_ms);
-    /* The counters do not say how the last run ended. The guess affects only the reported
-     * reason. */
-    const jobq_outcome presumed_last =
-        counters->crashes && !past_deadline ? JOBQ_OUTCOME_CRASHED : JOBQ_OUTCOME_FAILED;
-
-    return reason_if_limit_reached(policy, counters, presumed_last, past_deadline);
-}
-
-/* Returns the verdict on a fetched job: JOBQ__START_RUN, or else DEAD or DROP with *reason_out. */
-int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
-                          int *reason_out)
-{
-    const bool started = jobq__job_was_attempted(counters);
-    int reason;
-
-    if (is_past(policy->expires_at_ms, now_ms) && !started) {
-        *reason_out = JOBQ__REASON_EXPIRED;
-        return policy->drop_expired ? JOBQ__START_DROP : JOBQ__START_DEAD;
-    }
-    if (!started) /* retry_until does not apply to the first attempt */
-        return JOBQ__START_RUN;
-    reason = reason_to_refuse_retry(policy, counters, now_ms);
-    if (reason == JOBQ__REASON_NONE)
-        return JOBQ__START_RUN;
-    *reason_out = reason;
-    return JOBQ__START_DEAD;
-}
-
-/* ---- retention ------------------------------------------------------------------------------- */
-
-static void set_done(const jobq__policy *policy, jobq__disposition *out)
-{
-    out->op = JOBQ_OP_DONE;
-    out->keep_ms = max_ms(policy->keep_done_ms, policy->dedup_ms);
-    /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
-    out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
-    /* A chain, batch or graph needs the result even if the job is not kept. */
-    out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
-}
-
-/* Makes the job dead. Its retention, keep_dead, is extended to what the options idempotent_for and
- * track require, unless it is 0 (forever). */
-static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
-{
-    out->op = JOBQ_OP_DEAD;
-    out->reason = (uint8_t)reason;
-    out->delay_ms = 0;
-    out->keep_tombstone = out->awaits = false;
-    out->keep_ms = policy->keep_dead_ms;
-    if (out->keep_ms > 0)
-        out->keep_ms = max_ms(out->keep_ms,
-                              max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
-}
-
-int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms)
-{
-    jobq__policy policy = {.keep_dead_ms = keep_dead_ms};
-    jobq__disposition disposition;
-
-    jobq__policy_apply_retention(&policy, record);
-    set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
-    return disposition.keep_ms;
-}
-
-/* Builds the disposition of a job that jobq__retry_may_start has refused. With on_expire=drop, an
- * expired job is removed like a completed one instead of becoming dead. */
-void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
-                        int reason, jobq__disposition *out)
-{
-    *out = (jobq__disposition){.counters = *counters};
-    if (start != JOBQ__START_DROP) {
-        set_dead(policy, reason, out);
-        return;
-    }
-    out->reason = (uint8_t)reason;
-    out->op = JOBQ_OP_DONE;
-    if (policy->tracked || policy->dedup_ms > 0)
-        set_done(policy, out);
-}
-
-/* With unique_scope=until_started, the job's first start releases its unique key. */
-bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
-{
-    return policy->until_started && !jobq__job_was_attempted(counters);
-}
-
-/* Whether the worker must store the start before it calls the handler. If a worker dies, only a
- * stored start counts as a crash. The extra write is made only if the job has stalled before, if
- * the option record_starts_from asks for it, or if a crash would reach tries or max_crashes. */
-bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
-{
-    const int64_t attempt = counters->failures + counters->crashes + 1;
-
-    return counters->stalls > 0 || reached(policy->tries, attempt) ||
-           reached(policy->record_starts_from, attempt + counters->releases) ||
-           reached(policy->max_crashes, counters->crashes + 1);
 }
 
 /* ---- decisions by outcome -------------------------------------------------------------------- */
@@ -360,7 +81,7 @@ typedef struct {
 
 static void mark_dead(decision *d, int reason)
 {
-    set_dead(d->policy, reason, d->out);
+    jobq__disposition_set_dead(d->policy, reason, d->out);
 }
 
 static void schedule_retry(decision *d, int64_t delay_ms)
@@ -386,9 +107,9 @@ static void reset_stalls_and_snoozes(decision *d)
  * handler has requested, or else after the backoff for this number of failures. */
 static void retry_or_mark_dead(decision *d, int64_t failures)
 {
-    const bool past_deadline = is_past(d->policy->retry_until_at_ms, d->now_ms);
+    const bool past_deadline = jobq__policy_is_past(d->policy->retry_until_at_ms, d->now_ms);
     const int reason =
-        reason_if_limit_reached(d->policy, &d->out->counters, d->end->outcome, past_deadline);
+        jobq__retry_exhausted_reason(d->policy, &d->out->counters, d->end->outcome, past_deadline);
 
     if (reason && !d->end->is_revised) /* a retry with a new payload gets an extra try */
         mark_dead(d, reason);
@@ -409,7 +130,7 @@ static bool counts_as_attempt(const decision *d)
 static void decide_done(decision *d)
 {
     reset_stalls_and_snoozes(d);
-    set_done(d->policy, d->out);
+    jobq__disposition_set_done(d->policy, d->out);
 }
 
 /* Counts a failure. It also sets the "interrupted step" flag (stalls = 1) if this run failed inside
@@ -490,7 +211,7 @@ static void reject_late_retry(decision *d)
         return;
     if (!jobq__outcome_was_started(d->end->outcome) || d->end->outcome == JOBQ_OUTCOME_LEASE_LOST)
         return;
-    if (is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
+    if (jobq__policy_is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
         mark_dead(d, JOBQ__REASON_DEADLINE_PASSED);
 }
 
@@ -519,33 +240,9 @@ static void decide_permanent_failure(decision *d)
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
 
-/* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
- * unknown_handler_timeout. That timeout does not run while another live worker has the handler. */
 static void decide_missing_handler(decision *d)
 {
-    jobq_counters *counters = &d->out->counters;
-    const int64_t elapsed =
-        counters->snoozed_for_ms +
-        (counters->snoozed_since_ms ? d->now_ms - counters->snoozed_since_ms : 0);
-
-    if (d->end->handler_exists_elsewhere) {
-        /* Pause the timeout, and remember how much of it has elapsed. */
-        counters->snoozed_since_ms = 0;
-        counters->snoozed_for_ms = max_ms(elapsed, 1); /* 0 would mean "not snoozed" */
-        schedule_retry(d, SNOOZE_HANDOVER_MS);
-        return;
-    }
-    if (d->policy->unknown_handler_timeout_ms >= 0 &&
-        elapsed >= d->policy->unknown_handler_timeout_ms) {
-        mark_dead(d, d->end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME
-                         ? JOBQ__REASON_UNKNOWN_NAME
-                         : JOBQ__REASON_UNSUPPORTED_VERSION);
-        return;
-    }
-    if (counters->snoozed_since_ms == 0)
-        counters->snoozed_since_ms = d->now_ms;
-    schedule_retry(d, jobq__backoff_ms(&snooze_backoff, counters->snoozes + 1));
-    counters->snoozes++;
+    jobq__retry_snooze(d->policy, d->end, d->now_ms, d->out);
 }
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {

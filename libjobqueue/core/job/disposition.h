@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The outcome of a run says what has happened, such as "timed out". The disposition says what
+ * happens to the job next, such as "retry in 10 s". jobq__retry_decide (retry.h) derives one from
+ * the other, and the caller writes it to the store.
+ *
+ * A handler can be divided into steps, such as "charge". If its job fails for good, further runs
+ * call the steps' "undos", such as a refund.
+ */
+#ifndef JOBQ_CORE_JOB_DISPOSITION_H
+#define JOBQ_CORE_JOB_DISPOSITION_H
+
+#include <jobqueue/job.h>
+
+#include "core/job/policy.h"
+#include "core/job/reason.h"
+
+/* What really ended an attempt. For example, Laravel reports "too many attempts" for a job whose
+ * last try has crashed, but the dead job should show the crash (cause.c). */
+enum {
+    JOBQ__CAUSE_AS_REPORTED,    /* what the outcome says */
+    JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
+    JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
+};
+
+/* What is known about the end of a run besides its outcome. `gives_up` and `began_step` are for
+ * deciding whether the job's steps are undone. */
+typedef struct {
+    uint8_t kind;    /* JOBQ__CAUSE_* */
+    uint8_t reason;  /* overrides the JOBQ__REASON_* if the handler fails the job; 0 = none */
+    bool gives_up;   /* the handler has called fail(), or not caught a step's failure */
+    bool began_step; /* this run has begun a step; never set in a run for undos */
+} jobq__cause;
+
+/* A disposition: the policy's decision on what happens to the job next. `op` is DONE, RETRY (after
+ * delay_ms), REQUEUE (as if never reserved), DEAD, or BLOCK (wait for a concurrency or rate limit).
+ * A comment that starts with one of these applies only to that `op`. */
+typedef struct {
+    uint8_t op, reason;      /* JOBQ_OP_*, JOBQ__REASON_* */
+    uint8_t cause;           /* JOBQ__CAUSE_* */
+    bool omits_failure_hook; /* DEAD: skip the `failed` callback; a framework has done its work */
+    int64_t delay_ms;
+    int64_t keep_ms;        /* DONE, DEAD: how long the job is retained */
+    bool keep_tombstone;    /* DONE: keep only the job's id, for deduplication */
+    bool awaits;            /* RETRY: the job is suspended, and may be woken early */
+    bool has_result;        /* DONE: the settlement includes the result */
+    jobq_counters counters; /* the updated counters */
+    bool is_skipped;        /* DONE: the job did not run; its chain, batch or graph has stopped */
+    bool leaves_undos;      /* DEAD: some steps have not been undone */
+    bool begins_undos;      /* RETRY: the next run undoes the failed or cancelled job */
+    jobq_slice lane;        /* BLOCK: the waiting line to join; NULL = its current one */
+} jobq__disposition;
+
+/* Returns the outcome that the history, the metrics and the log show. */
+static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
+                                                   const jobq__disposition *disposition)
+{
+    /* The later run that performs the undos reports the failure or cancellation. This run appears
+     * as a suspension, so that it is not reported twice. */
+    if (disposition->begins_undos &&
+        (outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
+         outcome == JOBQ_OUTCOME_STOPPED))
+        return JOBQ_OUTCOME_SUSPENDED;
+    if (disposition->cause == JOBQ__CAUSE_AS_REPORTED)
+        return outcome;
+    return disposition->cause == JOBQ__CAUSE_TIMEOUT ? JOBQ_OUTCOME_TIMED_OUT
+                                                     : JOBQ_OUTCOME_UNSTARTED;
+}
+
+/* Completes the job, and sets how long it is kept. */
+static inline void jobq__disposition_set_done(const jobq__policy *policy, jobq__disposition *out)
+{
+    out->op = JOBQ_OP_DONE;
+    out->keep_ms =
+        policy->keep_done_ms > policy->dedup_ms ? policy->keep_done_ms : policy->dedup_ms;
+    /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
+    out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
+    /* A chain, batch or graph needs the result even if the job is not kept. */
+    out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
+}
+
+/* Makes the job dead for a JOBQ__REASON_*, and sets how long it is kept. */
+void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__disposition *out);
+
+/* Returns how long to keep a job that is cancelled while it waits, and so has no policy from a
+ * worker. That is keep_dead_ms (0 = forever), or longer if tracking or deduplication needs it. */
+int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
+
+/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
+bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
+
+#endif

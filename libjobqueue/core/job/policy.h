@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A job's policy: its effective options, such as tries, backoff and timeout. Push options override
+ * handler options, which override worker options.
+ */
+#ifndef JOBQ_CORE_JOB_POLICY_H
+#define JOBQ_CORE_JOB_POLICY_H
+
+#include "config/settings.h"
+#include "config/validate.h"
+#include "driver/interface.h"
+#include "payload/header.h"
+
+/* The struct is kept in shared memory, so it must not contain pointers. */
+typedef struct {
+    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases;
+    int64_t unknown_handler_timeout_ms; /* how long the job waits for a worker with its handler */
+    int64_t record_starts_from;         /* an attempt number; see jobq__retry_must_record_start */
+    int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
+    int64_t keep_dead_ms; /* 0 = forever */
+    int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
+    int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
+    bool fail_on_timeout, drop_expired;
+    bool tries_given;      /* `tries` was set explicitly */
+    bool tracked;          /* the producer wants to read the result (the option track) */
+    bool until_started;    /* the job holds its unique key only until it first starts */
+    bool in_flow;          /* a chain, batch or graph needs the job's result */
+    bool error_class_only; /* store only the class of an exception */
+    bool keeps_log;        /* store the lines that the job logs */
+    bool has_attachments;  /* the store may have steps or signals for the job */
+    /* The handler's options are still missing from this policy. That happens if the application
+     * looks up its handlers on demand, and has not yet been asked for this one. */
+    bool unresolved;
+    jobq__backoff backoff;
+    double jitter;
+} jobq__policy;
+
+/* Computes a job's policy. `header` is the part of a stored job that has the options of its push.
+ * `worker`, `handler` and `header` may be NULL. Relative deadlines count from deadline_base_ms,
+ * normally the time of the push. If retry_until is set and tries is not set explicitly, the number
+ * of tries is unlimited. */
+void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
+                       const jobq__header *header, int64_t deadline_base_ms);
+/* Adds the options of the push to a policy that was made without them, such as a copy of a
+ * handler's cached policy. `header` may be NULL. */
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms);
+/* Applies the options of a step, which may be NULL, to a copy of its job's policy. */
+void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
+/* Copies `tracked`, `dedup_ms` and `has_attachments` from the stored job, because they are not in
+ * its header. Extends keep_done_ms if the job is tracked. */
+void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
+
+/* Whether a limit such as `tries` is reached. A limit of 0 means unlimited. */
+static inline bool jobq__policy_reached(int64_t limit, int64_t count)
+{
+    return limit > 0 && count >= limit;
+}
+
+/* Whether a deadline has passed. A time of 0 means never. */
+static inline bool jobq__policy_is_past(int64_t at_ms, int64_t now_ms)
+{
+    return at_ms != 0 && now_ms >= at_ms;
+}
+
+#endif

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Checks a fetched job before its handler is called. A job must not start if it has expired, has
+ * used up its tries, or is a retry after its deadline (retry_until).
+ *
+ * `policy` has the job's effective options, and `counters` says how its earlier runs ended.
+ */
+#include "core/job/start_check.h"
+
+#include "core/job/retry.h"
+
+bool jobq__job_was_attempted(const jobq_counters *counters)
+{
+    return counters->failures || counters->crashes || counters->releases || counters->suspensions;
+}
+
+/* Returns why the job must not run again, or 0. Tries are normally checked when an attempt ends.
+ * This second check catches crashes that the store counted when it requeued a dead worker's jobs,
+ * and limits that have been lowered since. */
+static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counters *counters,
+                                  int64_t now_ms)
+{
+    /* A job that has slept in a step may continue after retry_until, so the deadline never counts
+     * as passed for it here. retry.c applies the deadline to such jobs. */
+    const int64_t before_any_deadline_ms = 0;
+    const bool past_deadline = jobq__policy_is_past(
+        policy->retry_until_at_ms, counters->suspensions ? before_any_deadline_ms : now_ms);
+    /* The counters do not say how the last run ended. The guess affects only the reported
+     * reason. */
+    const jobq_outcome presumed_last =
+        counters->crashes && !past_deadline ? JOBQ_OUTCOME_CRASHED : JOBQ_OUTCOME_FAILED;
+
+    return jobq__retry_exhausted_reason(policy, counters, presumed_last, past_deadline);
+}
+
+/* Returns the verdict on a fetched job: JOBQ__START_RUN, or else DEAD or DROP with *reason_out. */
+int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                          int *reason_out)
+{
+    const bool started = jobq__job_was_attempted(counters);
+    int reason;
+
+    if (jobq__policy_is_past(policy->expires_at_ms, now_ms) && !started) {
+        *reason_out = JOBQ__REASON_EXPIRED;
+        return policy->drop_expired ? JOBQ__START_DROP : JOBQ__START_DEAD;
+    }
+    if (!started) /* retry_until does not apply to the first attempt */
+        return JOBQ__START_RUN;
+    reason = reason_to_refuse_retry(policy, counters, now_ms);
+    if (reason == JOBQ__REASON_NONE)
+        return JOBQ__START_RUN;
+    *reason_out = reason;
+    return JOBQ__START_DEAD;
+}
+
+/* Builds the disposition of a job that jobq__retry_may_start has refused. With on_expire=drop, an
+ * expired job is removed like a completed one instead of becoming dead. */
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
+                        int reason, jobq__disposition *out)
+{
+    *out = (jobq__disposition){.counters = *counters};
+    if (start != JOBQ__START_DROP) {
+        jobq__disposition_set_dead(policy, reason, out);
+        return;
+    }
+    out->reason = (uint8_t)reason;
+    out->op = JOBQ_OP_DONE;
+    if (policy->tracked || policy->dedup_ms > 0)
+        jobq__disposition_set_done(policy, out);
+}
+
+/* With unique_scope=until_started, the job's first start releases its unique key. */
+bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
+{
+    return policy->until_started && !jobq__job_was_attempted(counters);
+}
+
+/* Whether the worker must store the start before it calls the handler. If a worker dies, only a
+ * stored start counts as a crash. The extra write is made only if the job has lost a worker before
+ * (`stalls`), if the option record_starts_from asks for it, or if a crash would reach tries or
+ * max_crashes. */
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
+{
+    const int64_t attempt = counters->failures + counters->crashes + 1;
+
+    return counters->stalls > 0 || jobq__policy_reached(policy->tries, attempt) ||
+           jobq__policy_reached(policy->record_starts_from, attempt + counters->releases) ||
+           jobq__policy_reached(policy->max_crashes, counters->crashes + 1);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The checks between fetching a job and calling its handler: whether it may start, and what must be
+ * written to the store first. They depend only on the job's effective options (`policy`), its
+ * stored counts of failures and crashes (`counters`), and the time.
+ */
+#ifndef JOBQ_CORE_JOB_START_CHECK_H
+#define JOBQ_CORE_JOB_START_CHECK_H
+
+#include "core/job/disposition.h"
+
+/* Whether a run of the job has ended since it was pushed or retried manually. */
+bool jobq__job_was_attempted(const jobq_counters *counters);
+
+/* DROP discards an expired job instead of making it dead (on_expire=drop). */
+enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
+/* Checks the job's limits before its handler starts. Returns a JOBQ__START_* value and, unless that
+ * is RUN, sets *reason_out. */
+int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                          int *reason_out);
+/* Builds the disposition of a job that jobq__retry_may_start has refused with `start` and `reason`.
+ * A dropped job is retained only if it is tracked or has a deduplication window. */
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
+                        int reason, jobq__disposition *out);
+
+/* Returns true if the unique key must be released before this start: the job has
+ * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
+ * shutdown leaves no count, so the key may be released twice, which is harmless. */
+bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
+
+/* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
+ * requeued without using a try, unless their start was stored. A job with one try could thus run
+ * twice. The extra write is made for the final attempt, from the attempt record_starts_from on, and
+ * if a worker has already died while holding the job. */
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
+
+#endif
