@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internals of jobq_job, a job that this process has reserved. The job's owner is the code that has
- * reserved it: a worker, or jobq_queue_reserve. Each owner implements jobq__job_ops.
+ * reserved it: a worker, or jobq_queue_reserve. owner.h lists what it provides.
  *
  * Usually the store delivers a job, the handler runs once, and the job is settled: its outcome,
  * such as done or failed, is written to the store. This is one attempt.
@@ -16,58 +16,13 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 
+#include "core/job/handler_ops.h"
 #include "core/job/job_error.h"
+#include "core/job/owner.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
 #include "core/job/revision.h"
 #include "driver/driver.h"
-
-/* ---- what the job's owner provides ----------------------------------------------------------- */
-
-/* Store access that a job borrows from its owner for one statement. */
-typedef struct {
-    jobq__store *store;
-    jobq_slice worker; /* id of the worker that reserved the job */
-    int64_t lease_ms;  /* the worker's option `lease` */
-    int result;        /* return code of the operation, set before the access is released */
-} jobq__job_store_access;
-
-/* Unless noted otherwise, each member implements the public jobq_job_* function of the same
- * name. */
-typedef struct {
-    /* Ends the attempt with this outcome. */
-    int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
-    /* Notes the outcome to use if this process dies before `settle`. May be NULL. */
-    void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
-
-    int (*extend)(jobq_job *job);         /* renews the lease, the job's time-limited reservation */
-    int (*keep_alive)(jobq_job *job);     /* NULL if a worker renews the lease */
-    void (*reset_timeout)(jobq_job *job); /* restarts the job's timeout; may be NULL */
-    bool (*is_lost)(const jobq_job *job); /* whether the lease was lost */
-    bool (*is_cancelled)(const jobq_job *job);
-    bool (*is_stopping)(const jobq_job *job);
-
-    /* Returns JOBQ_INTERRUPT_* if the job has timed out or must stop. Each such interrupt is
-     * returned only once, so that the handler gets one exception for it. */
-    int (*interrupted)(jobq_job *job);
-    /* Returns the interrupt without consuming it, even if `interrupted` has returned it. May be
-     * NULL. */
-    int (*peek_interrupt)(const jobq_job *job);
-
-    void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
-    int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
-    /* Returns the ring buffer for the job's log, or NULL. Without this, the job allocates one. */
-    jobq__log_ring *(*open_log)(jobq_job *job);
-
-    /* Lends the store to the job for one operation. Returns 0 or an error code. */
-    int (*acquire_store)(jobq_job *job, jobq__job_store_access *access);
-    /* Takes the store back. May be NULL. `for_done` is set if the handler has asked for SQL that
-     * completes the job in the application's own transaction (jobq_job_done_statement). The owner
-     * must then expect the job to disappear from the store. */
-    void (*release_store)(jobq_job *job, jobq__job_store_access *access, bool for_done);
-} jobq__job_ops;
-
-/* ---- the job --------------------------------------------------------------------------------- */
 
 struct jobq_job {
     const jobq__job_ops *ops; /* NULL in the read-only copy that an event listener receives */
@@ -220,13 +175,10 @@ static inline int64_t jobq__job_retry_fence(const jobq_job *job)
  * when a step was stored, because the job has then made progress. */
 void jobq__job_reset_tries_and_timeout(jobq_job *job);
 
-/* ---- progress and result --------------------------------------------------------------------- */
+/* ---- settling -------------------------------------------------------------------------------- */
 
-int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
-
-/* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
- * `out` is empty if there is nothing to store or memory ran out. */
-void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
+/* Estimates the store's current time from the time elapsed since the delivery. */
+int64_t jobq__job_store_now(const jobq_job *job);
 
 /* Whether the job has anything for jobq__job_encode_result to encode when it is settled. A job in a
  * flow (a chain, batch or graph) always has. */
@@ -234,22 +186,6 @@ static inline bool jobq__job_has_stored_result(const jobq_job *job)
 {
     return job->has_progress_or_result || job->policy.in_flow;
 }
-
-/* ---- using the store while the job runs ------------------------------------------------------ */
-
-/* Borrows the store from the job's owner, and empties job->scratch. Returns 0 or an error code. */
-int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
-
-/* Gives the store back, and returns `rc`, the result of the operation. See ops->release_store. */
-int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
-
-/* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */
-const jobq_record *jobq__job_find_record(jobq_job *job);
-
-/* Estimates the store's current time from the time elapsed since the delivery. */
-int64_t jobq__job_store_now(const jobq_job *job);
-
-/* ---- settling -------------------------------------------------------------------------------- */
 
 /* Corrects *outcome and the job's error before the job is settled, if a failure was forced or a
  * framework has reported the real cause, such as a timeout (cause.c). */
