@@ -15,24 +15,10 @@
 
 #include "core/activity.h"
 #include "core/job/retry.h"
+#include "core/metrics_format.h"
 #include "driver/driver.h"
 
-/* ---- the counters ---------------------------------------------------------------------------- */
-
-/* To be stored and read back, a jobq_metrics is treated as a flat list of this many counters: the
- * total run time and wait time, the counts of events such as "done" and "failed", and the buckets
- * of the histograms of run times and wait times. */
-enum { JOBQ__METRIC_COUNTERS = 2 + JOBQ_METRICS + 2 * JOBQ_RUN_BUCKETS };
-/* Returns the field at position `number` of that list, or NULL beyond its end. */
-int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number);
-
 /* ---- the buffer ------------------------------------------------------------------------------ */
-
-/* The metrics of one queue in one minute. */
-typedef struct {
-    jobq_slice queue;
-    jobq_metrics metrics;
-} jobq__metrics_cell;
 
 /* All that has been counted but not written yet. Zero-initialise it. */
 typedef struct {
