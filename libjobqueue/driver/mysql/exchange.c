@@ -4,7 +4,7 @@
  * (stores their outcomes) and reserves its next jobs.
  *
  * The fast path does this with one compound statement (fast_path.c). If that cannot handle the
- * case, the slow path uses separate statements (settle.c, reserve.c). Both first try to settle many
+ * case, the slow path uses separate statements (slow_path.c). Both first try to settle many
  * jobs at once. If that matches too few rows (a mismatch), for example because a lease was lost,
  * the transaction is rolled back and the jobs are settled one by one.
  *
@@ -21,103 +21,9 @@ typedef struct {
     bool one_by_one;           /* a multi-row statement missed a job, so settle each separately */
 } exchange_call;
 
-static bool wants_jobs(const jobq_exchange *exchange)
-{
-    return exchange->want > 0 && exchange->queue_count > 0;
-}
-
-/* Whether settling must fail at once if another transaction has locked a job's row.
- *
- * Setting store->no_wait does that, with NOWAIT on MySQL and a lock timeout of 0 on MariaDB. The
- * slow path clears it again before reserving: with a timeout of 0, MariaDB fails the commit of a
- * transaction in which SKIP LOCKED has skipped a row. */
-static bool settles_without_lock_wait(const jobq_exchange *exchange)
-{
-    return exchange->skip_locked && exchange->settle_count > 0;
-}
-
 static bool has_reserved_jobs(const exchange_call *call)
 {
     return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
-}
-
-/* ---- the slow path --------------------------------------------------------------------------- */
-
-static bool requeues_any_job(const jobq_exchange *exchange)
-{
-    for (size_t i = 0; i < exchange->settle_count; i++)
-        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
-            return true;
-    return false;
-}
-
-/* Stores the list of jobs that the worker has started, which count as crashed if it dies. */
-static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64_t worker)
-{
-    const int rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
-                                   ARGS(int_arg(worker), bytes_arg(jobq__running_bytes(exchange))));
-
-    exchange->running_stored = rc == 0 && store->matched_rows > 0;
-    return rc;
-}
-
-/* Settling a job can leave follow-up work, such as advancing the job's batch. That is recorded as
- * an event in the queue's journal. This tells the worker to process such events now, through
- * exchange->status, an optional output with one element per queue. */
-static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
-{
-    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
-        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
-            mark_due(&exchange->status[i], now_ms);
-}
-
-/* Starts the transaction and leaves it open for jobq__mysql_run_operation to commit. Returns 0,
- * SETTLE_MISMATCH or an error. */
-static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
-{
-    jobq_exchange *exchange = call->exchange;
-    int rc = jobq__mysql_begin(store);
-
-    /* Jobs that were rescued from a dead worker wait in a state of their own, which is scanned only
-     * if any_rescued is set. Requeuing may put a job back into that state. */
-    if (requeues_any_job(exchange))
-        status->any_rescued = true;
-
-    /* This write comes first because it locks the worker's row. Maintenance also locks a worker
-     * before its jobs, and the opposite order could deadlock. */
-    exchange->running_stored = false;
-    if (rc == 0 && exchange->running_count)
-        rc = store_running_list(store, exchange, status->worker);
-
-    store->no_wait = settles_without_lock_wait(exchange);
-    rc = rc ? rc : jobq__mysql_settle(store, exchange, status, call->one_by_one);
-    store->no_wait = false;
-    if (rc != 0)
-        return rc;
-
-    report_new_journal_events(store, exchange, status->now_ms);
-    return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
-}
-
-static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *status)
-{
-    jobq_exchange *exchange = call->exchange;
-    const bool must_write = jobq__exchange_must_persist(exchange);
-    /* With nothing to write, check for ready jobs before starting a transaction. */
-    const bool check_ready = !must_write && wants_jobs(exchange);
-    int rc = jobq__mysql_read_status(store, exchange, check_ready, status);
-
-    store->reserved_count = 0;
-    if (rc == 0 && (must_write || status->any_ready))
-        rc = settle_and_reserve(store, call, status);
-    if (rc == SETTLE_MISMATCH) {
-        jobq__mysql_roll_back(store);
-        call->one_by_one = true;
-        rc = settle_and_reserve(store, call, status);
-    }
-    if (check_ready && !status->any_ready)
-        exchange->exhausted = true; /* tells the worker that no ready job is left */
-    return rc;
 }
 
 /* ---- the fast path --------------------------------------------------------------------------- */
@@ -176,7 +82,7 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
     if (rc == SQL_FAST_PATH_MISMATCH || rc == SQL_FAST_PATH_DECLINED) {
         call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
         jobq__sql_truncate_batch(call->exchange->out, call->start);
-        return run_slow_path(store, call, status);
+        return jobq__mysql_slow_exchange(store, call->exchange, status, &call->one_by_one);
     }
     if (rc == 0 && store->reserved_count >= FAST_PATH_MAX_JOBS &&
         call->exchange->want > store->reserved_count)
@@ -246,7 +152,7 @@ static int run_exchange(mysql_store *store, void *context)
     if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, exchange))
         rc = run_fast_path_or_fall_back(store, call, &status);
     else
-        rc = run_slow_path(store, call, &status);
+        rc = jobq__mysql_slow_exchange(store, call->exchange, &status, &call->one_by_one);
     exchange->found_lock = rc == JOBQ_EBUSY && settles_without_lock_wait(exchange) &&
                            (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
                             jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));

@@ -17,6 +17,21 @@
 #include "driver/mysql/sql/queries/fast_path.sql.inc"
 #include "driver/mysql/sql/queries/reserve.sql.inc"
 
+static inline bool wants_jobs(const jobq_exchange *exchange)
+{
+    return exchange->want > 0 && exchange->queue_count > 0;
+}
+
+/* Whether settling must fail at once if another transaction has locked a job's row.
+ *
+ * Setting store->no_wait does that, with NOWAIT on MySQL and a lock timeout of 0 on MariaDB. The
+ * slow path clears it again before reserving: with a timeout of 0, MariaDB fails the commit of a
+ * transaction in which SKIP LOCKED has skipped a row. */
+static inline bool settles_without_lock_wait(const jobq_exchange *exchange)
+{
+    return exchange->skip_locked && exchange->settle_count > 0;
+}
+
 /* ---- reading reserved jobs, for both paths (reserve.c) --------------------------------------- */
 
 /* The positions of the columns in the row of a reserved job. sql/schema.sql describes them. */
@@ -62,7 +77,12 @@ reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *s
 int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued);
 
-/* ---- the slow path (reserve.c, settle.c) ----------------------------------------------------- */
+/* ---- the slow path (slow_path.c, reserve.c, settle.c) ---------------------------------------- */
+
+/* Runs the whole exchange, and leaves the commit to the caller. *one_by_one is passed to
+ * jobq__mysql_settle, and is set after a mismatch. Returns 0 or an error code. */
+int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                              bool *one_by_one);
 
 /* Reserves up to exchange->want jobs into exchange->out. Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status);

@@ -2,130 +2,16 @@
  *
  * Prepares, caches and executes statements. Values are always bound as parameters.
  *
- * Before a query is prepared, its lists and [repeated sections] are expanded:
- * - With a list of four, `IN (?1)` becomes `IN (?,?,?,?)`.
- * - With two rows, `VALUES [(?1, ?2),]` becomes `VALUES (?, ?),(?, ?)`.
+ * A mysql_call (client.h) has a query and its arguments. The query can take lists, as in `IN
+ * (?,?,?,?)`, or `repeat` rows of `row_size` arguments, as in a multi-row INSERT (expand.c). Each
+ * length needs its own prepared statement. To keep their number small, lists are padded to a power
+ * of four.
  *
- * Each length needs its own prepared statement. To keep their number small, lists are padded to a
- * power of four.
- *
- * A mysql_call (client.h) has the query and its arguments. `repeat` is the number of copies of the
- * section. If `row_size` is not 0, `args` has a row of that many arguments for each copy. With
- * `bulk`, only one copy is prepared, and MariaDB executes it for all rows in one request (bulk.c).
+ * With `bulk`, only one row is prepared, and MariaDB executes it for all rows in one request
+ * (bulk.c).
  */
-#include <stdlib.h>
-
 #include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
-
-/* ---- expanding lists and repeated sections --------------------------------------------------- */
-
-/* The state of expanding one query. */
-typedef struct {
-    const mysql_call *call;
-    const mysql_statement *statement;
-    jobq__buf sql;
-    jobq__buf placeholders; /* for each ? in `sql`, a mysql_placeholder that locates its value */
-} expansion;
-
-static bool is_list(const mysql_arg *arg)
-{
-    return arg->type == ARG_INT_LIST || arg->type == ARG_BYTES_LIST;
-}
-
-size_t jobq__mysql_padded_length(size_t length)
-{
-    size_t padded = 1;
-
-    while (padded < length)
-        padded *= 4;
-    return padded;
-}
-
-/* All lists of a call are padded to the same length. */
-static size_t padded_list_length(const mysql_call *call)
-{
-    size_t longest = 0;
-
-    if (!call->args || call->row_size > 0) /* rows have no lists, and no ARG_END */
-        return 1;
-    for (const mysql_arg *arg = call->args; arg->type != ARG_END; arg++)
-        if (is_list(arg) && arg->count > longest)
-            longest = arg->count;
-    return jobq__mysql_padded_length(longest);
-}
-
-enum { OUTSIDE_SECTION = -1 };
-
-static void add_placeholder(expansion *expanded, size_t arg, size_t list_index)
-{
-    const mysql_placeholder placeholder = {.arg = arg, .list_index = list_index};
-
-    jobq__buf_add(&expanded->placeholders, &placeholder, sizeof(placeholder));
-    jobq__buf_adds(&expanded->sql, "?");
-}
-
-/* Outside a section, a list gets a placeholder for each element. */
-static void expand_argument(expansion *expanded, size_t arg)
-{
-    const size_t count = is_list(&expanded->call->args[arg]) ? expanded->statement->list_length : 1;
-
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0)
-            jobq__buf_adds(&expanded->sql, ",");
-        add_placeholder(expanded, arg, i);
-    }
-}
-
-/* The n-th copy of a section uses the n-th row of arguments. If the call has no rows, all copies
- * share the arguments, and the n-th copy uses the n-th element of a list. */
-static void expand_section_argument(expansion *expanded, size_t arg, size_t copy)
-{
-    const size_t row_start = copy * expanded->call->row_size;
-
-    add_placeholder(expanded, row_start + arg, /* list_index */ copy);
-}
-
-/* Returns the end of the 'string' or the single character at `p`. */
-static const char *skip_literal(const char *p)
-{
-    return *p == '\'' ? strchr(p + 1, '\'') + 1 : p + 1;
-}
-
-/* Expands the "?N" at `p`, and returns its end. */
-static const char *expand_parameter(expansion *expanded, const char *p, int copy)
-{
-    char *end;
-    const size_t arg = strtoul(p + 1, &end, 10) - 1;
-
-    if (copy == OUTSIDE_SECTION)
-        expand_argument(expanded, arg);
-    else
-        expand_section_argument(expanded, arg, (size_t)copy);
-    return end;
-}
-
-/* Converts ?1, ?2, ... to plain placeholders, repeats [sections], and copies 'strings' as is.
- * `copy` says which copy of a section the text is, or is OUTSIDE_SECTION. */
-static void expand(expansion *expanded, const char *p, const char *end, int copy)
-{
-    for (const char *next; p < end; p = next) {
-        if (*p == '?') {
-            next = expand_parameter(expanded, p, copy);
-        } else if (*p == '[') {
-            const int copies = (int)expanded->statement->repeat;
-            const char *close = strchr(p, ']');
-            const char *end_without_comma = close[-1] == ',' ? close - 1 : close;
-
-            for (int i = 0; i < copies; i++)
-                expand(expanded, p + 1, i == copies - 1 ? end_without_comma : close, i);
-            next = close + 1;
-        } else {
-            next = skip_literal(p);
-            jobq__buf_add(&expanded->sql, p, (size_t)(next - p));
-        }
-    }
-}
 
 /* ---- the statement cache --------------------------------------------------------------------- */
 
@@ -168,37 +54,58 @@ static bool ends_with_for_update(const char *sql)
 /* Builds the text to prepare. With no_wait, the statement must fail instead of waiting for a row
  * lock. MariaDB accepts a lock timeout of 0. MySQL's minimum is a second, so there only locking
  * reads can fail at once, with NOWAIT. */
-static void build_sql(const mysql_store *store, expansion *expanded)
+static void build_sql(const mysql_store *store, const mysql_statement *statement,
+                      const mysql_call *call, jobq__buf *sql, jobq__buf *placeholders)
 {
-    const char *sql = expanded->call->sql;
-    const bool no_wait = expanded->statement->no_wait;
+    const bool no_wait = statement->no_wait;
     const bool is_mariadb = store->supports_compound; /* MySQL lacks BEGIN NOT ATOMIC */
 
     if (no_wait && is_mariadb)
-        jobq__buf_adds(&expanded->sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
-    expand(expanded, sql, sql + strlen(sql), OUTSIDE_SECTION);
-    if (no_wait && !is_mariadb && ends_with_for_update(sql))
-        jobq__buf_adds(&expanded->sql, " NOWAIT");
+        jobq__buf_adds(sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
+    jobq__mysql_expand_query(call, statement->list_length, statement->repeat, sql, placeholders);
+    if (no_wait && !is_mariadb && ends_with_for_update(call->sql))
+        jobq__buf_adds(sql, " NOWAIT");
 }
 
 static int prepare(mysql_store *store, mysql_statement *statement, const mysql_call *call)
 {
-    expansion expanded = {.call = call, .statement = statement};
+    jobq__buf sql = {0}, placeholders = {0};
     int rc;
 
-    build_sql(store, &expanded);
-    statement->placeholders = (void *)expanded.placeholders.p;
-    statement->param_count = expanded.placeholders.n / sizeof(*statement->placeholders);
+    build_sql(store, statement, call, &sql, &placeholders);
+    statement->placeholders = (void *)placeholders.p;
+    statement->param_count = placeholders.n / sizeof(*statement->placeholders);
     statement->param_binds =
         jobq__zalloc((statement->param_count + 1) * sizeof(*statement->param_binds));
     statement->stmt = mysql_stmt_init(store->db);
-    if (expanded.sql.failed || expanded.placeholders.failed || !statement->param_binds ||
-        !statement->stmt)
+    if (sql.failed || placeholders.failed || !statement->param_binds || !statement->stmt)
         rc = jobq__error_nomem();
     else
-        rc = jobq__mysql_wire_prepare(store, statement->stmt, expanded.sql.p, expanded.sql.n);
-    jobq__buf_free(&expanded.sql);
+        rc = jobq__mysql_wire_prepare(store, statement->stmt, sql.p, sql.n);
+    jobq__buf_free(&sql);
     return rc ? rc : jobq__mysql_bind_columns(statement);
+}
+
+size_t jobq__mysql_padded_length(size_t length)
+{
+    size_t padded = 1;
+
+    while (padded < length)
+        padded *= 4;
+    return padded;
+}
+
+/* All lists of a call are padded to the same length. */
+static size_t padded_list_length(const mysql_call *call)
+{
+    size_t longest = 0;
+
+    if (!call->args || call->row_size > 0) /* rows have no lists, and no ARG_END */
+        return 1;
+    for (const mysql_arg *arg = call->args; arg->type != ARG_END; arg++)
+        if (is_list(arg) && arg->count > longest)
+            longest = arg->count;
+    return jobq__mysql_padded_length(longest);
 }
 
 /* Returns the cached or newly prepared statement, or NULL after setting the last error. */

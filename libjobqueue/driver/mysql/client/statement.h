@@ -54,6 +54,15 @@ struct mysql_statement {
     unsigned int column_count, columns_allocated;
 };
 
+static inline bool is_list(const mysql_arg *arg)
+{
+    return arg->type == ARG_INT_LIST || arg->type == ARG_BYTES_LIST;
+}
+
+/* Appends the text to prepare to `sql`, and a mysql_placeholder for each of its ? to
+ * `placeholders`. Lists get `list_length` elements, and sections `repeat` copies (expand.c). */
+void jobq__mysql_expand_query(const mysql_call *call, size_t list_length, size_t repeat,
+                              jobq__buf *sql, jobq__buf *placeholders);
 /* Prepares the query unless it is cached, and executes it. Sets *out only on success. */
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
 /* Binds the call's rows of arguments for a bulk execution (bulk.c). */

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Operator commands: pause, restart, cancel and clear (control.c), and updates by id (update.c).
+-- Operator commands: the queries of control.c (pause and restart), cancel.c, clear.c and update.c.
 --
 -- `seq` is a job's primary key. `state_or_worker` is its state or, from {FIRST_WORKER} up, the
 -- worker that has reserved it. Names in braces are constants and fragments, mostly from common.sql.

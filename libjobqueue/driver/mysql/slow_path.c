@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Performs a worker's exchange with separate statements: one transaction settles its finished jobs
+ * (stores their outcomes) and reserves its next jobs. Unlike fast_path.c, this handles every case.
+ *
+ * It first tries to settle many jobs at once. If that matches too few rows (a mismatch), for
+ * example because a lease was lost, it rolls back and settles them one by one.
+ *
+ * `status` is read before the transaction. It has the server's time, the worker's record, and
+ * whether jobs are ready.
+ */
+#include "driver/mysql/exchange.h"
+
+static bool requeues_any_job(const jobq_exchange *exchange)
+{
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
+            return true;
+    return false;
+}
+
+/* Stores the list of jobs that the worker has started, which count as crashed if it dies. */
+static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64_t worker)
+{
+    const int rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
+                                   ARGS(int_arg(worker), bytes_arg(jobq__running_bytes(exchange))));
+
+    exchange->running_stored = rc == 0 && store->matched_rows > 0;
+    return rc;
+}
+
+/* Settling a job can leave follow-up work, such as advancing the job's batch. That is recorded as
+ * an event in the queue's journal. This tells the worker to process such events now, through
+ * exchange->status, an optional output with one element per queue. */
+static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
+{
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
+        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
+            mark_due(&exchange->status[i], now_ms);
+}
+
+/* Starts the transaction and leaves it open for jobq__mysql_run_operation to commit. Returns 0,
+ * SETTLE_MISMATCH or an error. */
+static int settle_and_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                              bool one_by_one)
+{
+    int rc = jobq__mysql_begin(store);
+
+    /* Jobs that were rescued from a dead worker wait in a state of their own, which is scanned only
+     * if any_rescued is set. Requeuing may put a job back into that state. */
+    if (requeues_any_job(exchange))
+        status->any_rescued = true;
+
+    /* This write comes first because it locks the worker's row. Maintenance also locks a worker
+     * before its jobs, and the opposite order could deadlock. */
+    exchange->running_stored = false;
+    if (rc == 0 && exchange->running_count)
+        rc = store_running_list(store, exchange, status->worker);
+
+    store->no_wait = settles_without_lock_wait(exchange);
+    rc = rc ? rc : jobq__mysql_settle(store, exchange, status, one_by_one);
+    store->no_wait = false;
+    if (rc != 0)
+        return rc;
+
+    report_new_journal_events(store, exchange, status->now_ms);
+    return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
+}
+
+int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                              bool *one_by_one)
+{
+    const bool must_write = jobq__exchange_must_persist(exchange);
+    /* With nothing to write, check for ready jobs before starting a transaction. */
+    const bool check_ready = !must_write && wants_jobs(exchange);
+    int rc = jobq__mysql_read_status(store, exchange, check_ready, status);
+
+    store->reserved_count = 0;
+    if (rc == 0 && (must_write || status->any_ready))
+        rc = settle_and_reserve(store, exchange, status, *one_by_one);
+    if (rc == SETTLE_MISMATCH) {
+        jobq__mysql_roll_back(store);
+        *one_by_one = true;
+        rc = settle_and_reserve(store, exchange, status, *one_by_one);
+    }
+    if (check_ready && !status->any_ready)
+        exchange->exhausted = true; /* tells the worker that no ready job is left */
+    return rc;
+}
