@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * One "pass" of a cancellation or deletion by filter: it scans the matching jobs once, removes
+ * those that it can, and counts the others. remove.c repeats passes until no job is left.
+ *
+ * visit_job decides what happens to each job. Most go straight into the batch, which cancels or
+ * deletes them. The main exceptions are:
+ *
+ * - A reserved job, which a worker has fetched. It cannot be deleted, and cancelling it only stores
+ *   a request for the worker. If the worker has merely prefetched it, it may yet return to its
+ *   queue. Workers report within two seconds which jobs they have started.
+ * - A job with "undos", functions that compensate its earlier work as in a saga. It is not deleted
+ *   while they are pending, and not cancelled again while they run.
+ */
+#include "api/admin/removal_pass.h"
+
+#include "api/admin/external_records.h"
+#include "core/job/info.h"
+#include "core/queue.h"
+#include "core/workers.h"
+#include "orchestration/steps/undos.h"
+#include "util/error.h"
+#include "util/str.h"
+
+static bool is_cancel(const jobq__removal_pass *pass)
+{
+    return pass->run->action->kind == JOBQ_ACTION_CANCEL;
+}
+
+static int load_workers(jobq__removal_pass *pass)
+{
+    return pass->workers ? 0 : jobq_queue_workers(pass->run->queue, &pass->workers);
+}
+
+static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
+{
+    jobq__format(out, JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
+}
+
+/* A worker reports only a limited number of its running jobs. `worker` may be NULL. */
+static bool may_run_unlisted_jobs(const jobq_worker_info *worker)
+{
+    return worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS;
+}
+
+/* Handles a matching job that is reserved. If the action cancels reserved jobs, the job gets a
+ * cancel request, once. In all other cases the job is only counted, which decides whether the
+ * passes wait for it. */
+static int visit_reserved(jobq__removal_pass *pass, const jobq_record *job)
+{
+    const bool selects_reserved = pass->run->selection.states & JOBQ__ONLY_RESERVED;
+    const bool must_delete = !is_cancel(pass) && selects_reserved;
+    const jobq_worker_info *worker;
+    int rc;
+
+    if (is_cancel(pass) && selects_reserved && !jobq__has_cancel_request(pass->run, job))
+        return jobq__removal_batch_add(pass->batch, job);
+    /* A dry run does not wait. Neither does an action that selects only reserved jobs, because a
+     * job that returned to its queue would no longer match. */
+    if (pass->run->action->dry_run || pass->run->selection.states == JOBQ__ONLY_RESERVED) {
+        pass->found.running += must_delete;
+        copy_id(pass->found.running_id, job);
+        return 0;
+    }
+
+    rc = load_workers(pass);
+    if (rc < 0)
+        return rc;
+    worker = jobq__workers_find(pass->workers, job->reserved_by);
+    if (worker && jobq__worker_has_started_job(worker, job->id.p)) {
+        pass->found.running += must_delete;
+        copy_id(pass->found.running_id, job);
+    } else if (jobq__has_cancel_request(pass->run, job) ||
+               (!must_delete && may_run_unlisted_jobs(worker))) {
+        /* Probably nothing is left to do for this job. It is still waited for, because its worker
+         * could return it to the queue unstarted, without having seen a cancel request. */
+        pass->found.may_return++;
+    } else {
+        pass->found.held++;
+        copy_id(pass->found.held_id, job);
+    }
+    return 0;
+}
+
+/* Deletes a job during an erasure (the removal of a person's data), and tells its framework, which
+ * has its own records of it. The job is not batched, because the framework must not be told if a
+ * worker took the job first. */
+static int delete_and_notify(jobq__removal_pass *pass, const jobq_info *job)
+{
+    const int deleted = jobq__removal_batch_delete_now(pass->batch, job->record);
+
+    if (deleted <= 0)
+        return deleted;
+    pass->found.changed++;
+    jobq__eraser_clean_up(pass->run, job);
+    return jobq__action_add_affected(pass->run, deleted);
+}
+
+/* For a dry run: counts the job as deletable or as having pending undos. */
+static int preview_deletion(jobq__removal_pass *pass, const jobq_record *job)
+{
+    jobq_batch attachments = {0};
+    jobq__undos undos = {0};
+    int rc = 0;
+
+    if (job->state != JOBQ_DONE && !pass->run->action->without_undo)
+        rc = jobq__undos_read(pass->run->queue->store, job, &attachments, &undos);
+    jobq__batch_free(&attachments);
+    if (rc < 0)
+        return jobq__count_if_failed(pass->run->queue, rc);
+    if (undos.pending == 0)
+        return jobq__removal_batch_add(pass->batch, job);
+    pass->found.with_undos++;
+    copy_id(pass->found.with_undos_id, job);
+    return 0;
+}
+
+/* Wakes a delayed job that has already been asked to run its undos. An earlier cancellation may
+ * have failed between storing that request and waking the job. */
+static int repeat_wake_up(jobq__removal_pass *pass, const jobq_record *job)
+{
+    if (job->state != JOBQ_DELAYED || pass->run->action->dry_run)
+        return 0;
+    return jobq__removal_batch_request_undos(pass->batch, job);
+}
+
+/* Called for each matching job of a pass or dry run. */
+static int visit_job(void *context, const jobq_info *job)
+{
+    jobq__removal_pass *pass = context;
+    const bool escalates_to_hard =
+        pass->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT;
+
+    /* A job that is running its undos ends after them, so it is not cancelled again. */
+    if (is_cancel(pass) && !escalates_to_hard) {
+        const int rc = jobq__job_is_being_undone(pass->run->queue->store, job->record);
+
+        if (rc < 0)
+            return jobq__count_if_failed(pass->run->queue, rc);
+        if (rc > 0)
+            return repeat_wake_up(pass, job->record);
+    }
+    if (job->record->state == JOBQ_RESERVED)
+        return visit_reserved(pass, job->record);
+    if (!is_cancel(pass) && pass->run->action->dry_run)
+        return preview_deletion(pass, job->record);
+    if (pass->run->is_erasure && jobq__eraser_must_clean_up(pass->run, job))
+        return delete_and_notify(pass, job);
+    return jobq__removal_batch_add(pass->batch, job->record);
+}
+
+int jobq__removal_pass_init(jobq__removal_pass *pass, jobq__action_run *run)
+{
+    const unsigned deletable_states = run->selection.states & (JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD);
+
+    *pass = (jobq__removal_pass){.run = run};
+    pass->batch = jobq__removal_batch_new(run, deletable_states, &pass->found);
+    return pass->batch ? 0 : jobq__error_nomem();
+}
+
+int jobq__removal_pass_run(jobq__removal_pass *pass, unsigned states,
+                           char cursor[JOBQ_SCAN_CURSOR_SIZE])
+{
+    return jobq__removal_batch_scan(pass->batch, states, cursor, visit_job, pass);
+}
+
+int jobq__removal_pass_has_workers(jobq__removal_pass *pass)
+{
+    const int rc = load_workers(pass);
+
+    return rc < 0 ? rc : jobq_workers_count(pass->workers) > 0;
+}
+
+void jobq__removal_pass_reset(jobq__removal_pass *pass)
+{
+    pass->found = (jobq__removal_counts){0};
+    jobq_workers_free(pass->workers);
+    pass->workers = NULL;
+}
+
+void jobq__removal_pass_free(jobq__removal_pass *pass)
+{
+    jobq_workers_free(pass->workers);
+    jobq__removal_batch_free(pass->batch);
+}
