@@ -23,6 +23,7 @@
 #include "api/admin/move.h"
 #include "api/admin/remove.h"
 #include "api/admin/retry.h"
+#include "api/admin/retry_filter.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"

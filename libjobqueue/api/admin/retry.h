@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries dead jobs and ends the delay of delayed ones, by id or by filter.
+ * Retries dead jobs and ends the delay of delayed ones, by id (for filters, see retry_filter.h).
  */
 #ifndef JOBQ_API_ADMIN_RETRY_H
 #define JOBQ_API_ADMIN_RETRY_H
@@ -20,7 +20,5 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
 /* For an id whose result was JOBQ_EINVAL, finds the reason with a dry run and writes it to
  * `out`. */
 void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE]);
-/* Retries the selected jobs. Returns 0, also if it skips jobs, or an error code. */
-int jobq__retry_matches(jobq__action_run *run);
 
 #endif

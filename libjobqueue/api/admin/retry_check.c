@@ -11,13 +11,15 @@
  * - It is a child job whose parent no longer waits for it. The children for which a parent waits
  *   together are stored as one flow.
  * - It would only replay a stored failure. A handler can consist of steps, whose outcomes are
- *   stored and replayed in later runs, unless a "fresh" retry discards them (retry_steps.h).
+ *   stored and replayed in later runs, unless a "fresh" retry discards them (retry_from_step.h).
  *
  * Each check_* function returns 0, JOBQ_EINVAL for a refusal, or another error code.
  */
 #include "api/admin/retry_check.h"
 
 #include "api/admin/list.h"
+#include "api/admin/retry_child.h"
+#include "api/admin/retry_from_step.h"
 #include "api/admin/retry_steps.h"
 #include "core/job/retry.h"
 #include "orchestration/flows/parent.h"

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Implements "jobqueue retry --step=NAME" and --fresh, which discard stored steps of a dead job. A
+ * step is a named part of a handler whose outcome is stored, so that a later run replays the
+ * outcome instead of repeating the work. If a job has run the steps "reserve", "charge" and "ship",
+ * --step=charge makes the last two run again, and --fresh all three.
+ *
+ * A step may have an "undo", a function that compensates it, as in a saga. Steps and undos are
+ * recorded in the job's "attachments", the key-value pairs that are stored with it.
+ */
+#include "api/admin/retry_from_step.h"
+
+#include <jobqueue/filter.h>
+#include <jobqueue/inspect.h>
+#include <string.h>
+
+#include "core/queue.h"
+#include "orchestration/steps/deliver_signal.h"
+#include "orchestration/steps/discard.h"
+#include "util/error.h"
+#include "util/str.h"
+
+static int refuse(const jobq_record *job, const char *how, const char *cause)
+{
+    return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%.*s\" %s: %s", (int)job->id.n,
+                           (const char *)job->id.p, how, cause);
+}
+
+/* Finds the step that the operator has named, as "charge" or, if the name repeats, "charge #2". */
+static int find_step(const jobq_attachments *stored, const char *title, jobq__stored_step *out)
+{
+    char numbered[JOBQ__STEP_NAME_MAX + 24];
+    jobq__stored_step step;
+    size_t matches = 0;
+
+    for (size_t i = 0; i < stored->item_count; i++) {
+        if (!jobq__stored_step_read(stored->items[i], JOBQ__KEY_STEP, &step))
+            continue;
+        jobq__format(numbered, sizeof(numbered), "%s #%lld", step.name,
+                     (long long)step.occurrence + 1);
+        if (strcmp(title, step.name) == 0 || strcmp(title, numbered) == 0) {
+            *out = step;
+            matches++;
+        }
+    }
+
+    if (matches > 1)
+        return jobq__error_invalid(
+            "step",
+            "cannot retry from step \"%s\": the job has %zu steps of that name; "
+            "add its number, as in \"%s #%zu\"",
+            title, matches, title, matches);
+    if (matches == 1)
+        return 0;
+
+    return jobq__error_invalid("step",
+                               "cannot retry from step \"%.200s\": the job has no such "
+                               "step; `jobqueue show ID` lists them",
+                               title);
+}
+
+/* Changes the job's attachments, in as many store calls as that takes. */
+static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
+                        jobq_batch *memory)
+{
+    jobq_attachments request = {
+        .queue = job->queue, .id = job->id, .writes = writes.items, .out = memory};
+    int rc = 0;
+
+    for (size_t n = writes.count; rc == 0 && n > 0; n -= request.write_count) {
+        request.write_count = n < JOBQ_ATTACHMENT_MAX_WRITES ? n : JOBQ_ATTACHMENT_MAX_WRITES;
+        rc = jobq__store_attachments(store, &request);
+        request.writes += request.write_count;
+    }
+    return rc;
+}
+
+/* Discards the step named `title` and all later ones, or every step if `title` is NULL. In a dry
+ * run, or if the job is not dead, it only checks that this would be allowed. */
+static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_attachments *stored,
+                         const char *title, bool dry_run, jobq_batch *memory)
+{
+    const jobq__undos undos = jobq__undos_of(stored->items, stored->item_count);
+    const char *how = title ? "from a step" : "with fresh";
+    char cause[JOBQ_SKIP_REASON_SIZE];
+    jobq__attachment_writes writes;
+    jobq__stored_step from = {0};
+    int rc;
+
+    if ((undos.is_requested && undos.pending > 0) || undos.has_unfinished_undo)
+        return refuse(job, how, "its undos have not finished; a plain retry continues them");
+    if (title && undos.done > 0)
+        return refuse(job, how, "it was undone, so it can only begin again; use a plain retry");
+    if (title) {
+        rc = find_step(stored, title, &from);
+        if (rc < 0)
+            return rc;
+    }
+
+    /* This only computes the writes that discard the steps. */
+    rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &memory->arena, &writes);
+    if (rc == JOBQ_EINVAL) {
+        jobq__format(cause, sizeof(cause), "%s; use a plain retry",
+                     jobq_error_message(jobq_error_last()));
+        return refuse(job, how, cause);
+    }
+    if (rc < 0 || dry_run || job->state != JOBQ_DEAD)
+        return rc;
+    return apply_writes(store, job, writes, memory);
+}
+
+int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run)
+{
+    jobq_batch batch = {0};
+    jobq_attachments stored;
+    /* `batch` owns the memory of what is read, and batch.first is the job. */
+    int rc = jobq__read_job_with_attachments(store, id, &batch, &stored);
+
+    if (rc >= 0)
+        rc = discard_steps(store, batch.first, &stored, step, dry_run, &batch);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* Discards the steps and then retries the job. A dry run comes first, so that no step is discarded
+ * for a job that cannot be retried. JOBQ_RETRY_FORCE accepts a job that would replay a
+ * stored failure. */
+int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
+                                   const char *step, unsigned flags, int *results)
+{
+    int64_t rc;
+
+    if (!step)
+        return jobq_queue_retry_dead_ids(queue, ids, n, flags, results);
+    if (n != 1 || flags & JOBQ_RETRY_FRESH)
+        return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
+    rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE, results);
+    if (rc <= 0) /* an error, or no job would be retried */
+        return rc;
+    rc = jobq__steps_discard(queue->store, *ids, step, flags & JOBQ_RETRY_DRY_RUN);
+    return rc < 0 ? rc
+                  : jobq_queue_retry_dead_ids(queue, ids, n, flags | JOBQ_RETRY_FORCE, results);
+}
