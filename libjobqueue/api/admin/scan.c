@@ -5,8 +5,8 @@
  *
  * A store lists jobs by state and queue, so a scan is three nested loops: over "stages" (one per
  * state), over the queues in the order of their names, and over pages. It can stop anywhere, for
- * example when its time budget is used up, and continue in a later call. Its cursor is
- * "STAGE,QUEUE,STORE'S CURSOR", which is unambiguous because a queue's name contains no comma.
+ * example when its time budget is used up, and continue in a later call. Start reading at
+ * jobq_scan_next, which either tests the next job of the page or advances to another page.
  *
  * A done job normally leaves only a "summary" in the history (history.h). With the option keep_done
  * or track, the job itself is also "retained". A scan returns such a job only once.
@@ -18,7 +18,7 @@
 #include "api/admin/blocked.h"
 #include "api/admin/history.h"
 #include "api/admin/list.h"
-#include "driver/common.h"
+#include "api/admin/scan_position.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -29,23 +29,15 @@
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 800, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
-/* A stage is an index into one of the two arrays below. JOBQ_DONE appears twice: first for the
- * summaries (SUMMARY_STAGE), and then for the retained jobs. */
-enum { SUMMARY_STAGE = JOBQ_STATES - 1, STAGES = JOBQ_STATES + 1 };
-static const jobq_state listing_order[STAGES] = {
-    JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
-/* An action visits the states in the order in which a job passes through them, so that it still
- * finds a job that advances during the scan. */
-static const jobq_state action_order[STAGES] = {
-    JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
-
 struct jobq_scan {
+    /* The request: */
     jobq_queue *handle;        /* the connection to the store */
     jobq__selection selection; /* the parsed filter */
     jobq_scan_options options;
     bool is_for_action;
-    char **names; /* of all queues; loaded when first needed */
-    size_t name_count;
+
+    /* The progress: */
+    jobq__scan_position position;
     int64_t started_ms; /* the start of the time budget */
     int64_t scanned;    /* the number of jobs that were tested */
     int64_t pages_loaded;
@@ -53,107 +45,31 @@ struct jobq_scan {
     bool has_read_history;
     int error;
 
-    /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
-    size_t stage;
-    char queue[JOBQ_SCAN_QUEUE_SIZE];
-    char store_cursor[JOBQ_LIST_CURSOR_MAX + 1];
+    jobq_list *page;  /* the current page, or NULL */
+    size_t index;     /* of the next job in it */
     size_t page_size; /* of the next page */
-    jobq_list *page;
-    size_t index; /* of the next job in the page */
 
     jobq_info *job;                     /* the one that jobq_scan_next has returned */
     char before[JOBQ_SCAN_CURSOR_SIZE]; /* the cursor that continues with `job` */
     char after[JOBQ_SCAN_CURSOR_SIZE];  /* the cursor that continues after it */
-    jobq__history_index summaries;      /* a cache; see index_summaries */
+
+    /* Loaded when first needed: */
+    char **names; /* of all queues */
+    size_t name_count;
+    jobq__history_index summaries; /* of one queue */
 };
 
-/* ---- the position ---------------------------------------------------------------------------- */
-
-static jobq_state current_state(const jobq_scan *scan)
-{
-    return (scan->is_for_action ? action_order : listing_order)[scan->stage];
-}
-
-/* Whether the caller has replaced the filter with a callback that tests each job. */
-static bool has_custom_test(const jobq__selection *selection)
-{
-    return selection->custom_test != NULL;
-}
-
-/* Whether this stage's state is covered by the store's list of "retrying" jobs, which wait for
- * another attempt. That single list has ready, delayed and blocked jobs. If the filter asks for
- * them, the scan reads the list in the delayed stage, and skips the ready and blocked stages. */
-static bool lists_retries(const jobq_scan *scan)
-{
-    const bool is_waiting_state = JOBQ_STATE_BIT(current_state(scan)) & JOBQ__ANY_WAITING;
-
-    return is_waiting_state && !has_custom_test(&scan->selection) &&
-           jobq__filter_selects_retries(&scan->selection.filter);
-}
-
-static bool is_selected_stage(const jobq_scan *scan)
-{
-    if (lists_retries(scan))
-        return current_state(scan) == JOBQ_DELAYED && (scan->selection.states & JOBQ__ANY_WAITING);
-    if (scan->stage == SUMMARY_STAGE && scan->selection.omits_summaries)
-        return false;
-    return scan->selection.states & JOBQ_STATE_BIT(current_state(scan));
-}
-
-/* Moves to the start of the first selected stage from `stage` on. */
-static void start_stage(jobq_scan *scan, size_t stage)
-{
-    scan->queue[0] = '\0';
-    scan->stage = stage;
-    while (scan->stage < STAGES && !is_selected_stage(scan))
-        scan->stage++;
-}
-
-static void write_cursor(const jobq_scan *scan, char out[JOBQ_SCAN_CURSOR_SIZE])
-{
-    jobq__format(out, JOBQ_SCAN_CURSOR_SIZE, "%zu,%s,%s", scan->stage, scan->queue,
-                 scan->store_cursor);
-}
-
-static int parse_cursor(jobq_scan *scan, const char *text)
-{
-    const char *queue, *store_cursor;
-    size_t queue_length;
-
-    scan->stage = (size_t)(text[0] - '0');
-    if (scan->stage >= STAGES || text[1] != ',' || !is_selected_stage(scan))
-        return jobq__error_invalid_cursor();
-
-    queue = text + strlen("0,");
-    queue_length = strcspn(queue, ",");
-    if (queue[queue_length] != ',' || queue_length >= sizeof(scan->queue))
-        return jobq__error_invalid_cursor();
-    memcpy(scan->queue, queue, queue_length);
-
-    store_cursor = queue + queue_length + 1;
-    if (strlen(store_cursor) >= sizeof(scan->store_cursor))
-        return jobq__error_invalid_cursor();
-    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s", store_cursor);
-    return 0;
-}
-
-/* Whether this stage reads queue by queue. Dead jobs and summaries are listed across all queues. */
-static bool iterates_queues(const jobq_scan *scan)
-{
-    return !scan->selection.filter.queue && current_state(scan) != JOBQ_DEAD &&
-           scan->stage != SUMMARY_STAGE;
-}
-
-/* Sets scan->queue to the next name. Returns false after the last one, or on an error. */
+/* Moves to the queue with the next name. Returns false after the last one, or on an error. */
 static bool move_to_next_queue(jobq_scan *scan)
 {
     if (scan->options.next_queue) /* the caller knows which queues have jobs */
-        return scan->options.next_queue(scan->options.user_data, current_state(scan), scan->queue);
+        return scan->options.next_queue(scan->options.user_data, scan->position.state,
+                                        scan->position.queue);
     if (!scan->names)
         scan->error = jobq_queue_names(scan->handle, &scan->names, &scan->name_count);
     for (size_t i = 0; i < scan->name_count; i++) {
-        if (strcmp(scan->names[i], scan->queue) > 0) {
-            jobq__format(scan->queue, sizeof(scan->queue), "%s", scan->names[i]);
+        if (strcmp(scan->names[i], scan->position.queue) > 0) {
+            jobq__format(scan->position.queue, sizeof(scan->position.queue), "%s", scan->names[i]);
             return true;
         }
     }
@@ -171,11 +87,11 @@ static void free_page(jobq_scan *scan)
 void jobq_scan_skip_queue(jobq_scan *scan)
 {
     free_page(scan);
-    scan->store_cursor[0] = '\0';
+    scan->position.store_cursor[0] = '\0';
     if (scan->page_size > FIRST_PAGE) /* the next queue may have larger jobs, or be skipped */
         scan->page_size = FIRST_PAGE;
-    if (!iterates_queues(scan) || !move_to_next_queue(scan))
-        start_stage(scan, scan->stage + 1);
+    if (!scan->position.iterates_queues || !move_to_next_queue(scan))
+        jobq__scan_position_next_stage(&scan->position);
 }
 
 /* ---- done jobs ------------------------------------------------------------------------------- */
@@ -186,8 +102,8 @@ static int load_summaries(jobq_scan *scan)
     const bool wants_small_page = (size_t)scan->scanned < scan->options.expected;
 
     scan->has_read_history = true;
-    return jobq__history_list(scan->handle, scan->selection.filter.queue, scan->store_cursor,
-                              wants_small_page, &scan->page);
+    return jobq__history_list(scan->handle, scan->selection.filter.queue,
+                              scan->position.store_cursor, wants_small_page, &scan->page);
 }
 
 /* Makes scan->summaries hold the history of `queue`, for lookups by job id. */
@@ -210,10 +126,12 @@ static int index_summaries(jobq_scan *scan, jobq_slice queue)
  * error code. */
 static int was_returned_as_summary(jobq_scan *scan, const jobq_record *job)
 {
+    const bool is_retained =
+        scan->position.source == JOBQ__SCAN_JOBS && scan->position.state == JOBQ_DONE;
     jobq__ended_attempt summary;
     int rc;
 
-    if (scan->stage <= SUMMARY_STAGE || scan->selection.omits_summaries)
+    if (!is_retained || scan->selection.omits_summaries)
         return 0;
     rc = index_summaries(scan, job->queue);
     if (rc < 0)
@@ -268,18 +186,20 @@ static bool tests_details(const jobq_filter *filter)
 static int load_page(jobq_scan *scan)
 {
     const jobq_filter *filter = &scan->selection.filter;
-    const jobq_state state = current_state(scan);
+    const jobq_state state = scan->position.state;
     const bool keys_only = scan->selection.needs_only_ids && !tests_details(filter);
     const bool searches_payloads = filter->search && !filter->hide_payloads;
     const jobq_list_params listing = {
-        .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : filter->queue),
+        .queue =
+            jobq__slice_text(scan->position.iterates_queues ? scan->position.queue : filter->queue),
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? filter->group : NULL),
         .state = (uint8_t)state,
         .reason = scan->selection.reason,
-        .retrying = lists_retries(scan),
+        .retrying = scan->position.source == JOBQ__SCAN_RETRYING,
         .older_than_ms = filter->older_than_ms,
         .limit = scan->page_size,
-        .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
+        .after =
+            jobq__slice_text(scan->position.store_cursor[0] ? scan->position.store_cursor : NULL),
         .keys_only = keys_only,
         .omits_large = !keys_only && scan->options.omits_payloads && !searches_payloads};
     const int rc = scan->is_for_action
@@ -313,19 +233,21 @@ void jobq__scan_check_budget(jobq_scan *scan)
 static void advance_page(jobq_scan *scan)
 {
     /* The next queue is due after a queue's last page, and before a stage's first queue. */
-    const bool needs_next_queue =
-        scan->page ? !has_next_page(scan) : iterates_queues(scan) && !scan->queue[0];
+    const bool needs_next_queue = scan->page
+                                      ? !has_next_page(scan)
+                                      : scan->position.iterates_queues && !scan->position.queue[0];
 
     if (needs_next_queue) {
         jobq_scan_skip_queue(scan);
     } else if (scan->page) {
-        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
+        jobq__format(scan->position.store_cursor, sizeof(scan->position.store_cursor), "%s",
                      jobq_list_next(scan->page));
         free_page(scan);
     } else if (is_out_of_time(scan)) {
         scan->is_stopped = true;
     } else {
-        scan->error = scan->stage == SUMMARY_STAGE ? load_summaries(scan) : load_page(scan);
+        scan->error =
+            scan->position.source == JOBQ__SCAN_SUMMARIES ? load_summaries(scan) : load_page(scan);
         scan->pages_loaded++;
     }
 }
@@ -355,7 +277,8 @@ static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out
     int matches;
 
     /* The list of retrying jobs mixes three states, of which the caller may want only some. */
-    if (lists_retries(scan) && !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
+    if (scan->position.source == JOBQ__SCAN_RETRYING &&
+        !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
         return 0;
     if (wanted_argument && jobq__info_needs_body(job, wanted_argument))
         return test_reloaded_job(scan, job, whole_out);
@@ -388,7 +311,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
 
     if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
-        write_cursor(scan, scan->before);
+        jobq__scan_position_save(&scan->position, scan->before);
     } else {
         jobq_info_free(whole);
     }
@@ -397,7 +320,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
         return;
     }
 
-    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
+    jobq__format(scan->position.store_cursor, sizeof(scan->position.store_cursor), "%s",
                  (const char *)job->record->cursor.p);
     scan->index++;
     scan->scanned++;
@@ -407,8 +330,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
  * none after it can match either. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
-    return job->state == JOBQ_DEAD && !has_custom_test(selection) &&
-           selection->filter.newer_than_ms &&
+    return job->state == JOBQ_DEAD && !selection->custom_test && selection->filter.newer_than_ms &&
            job->died_at_ms <= selection->until_ms - selection->filter.newer_than_ms;
 }
 
@@ -419,7 +341,7 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
     while (!scan->job) {
         const jobq_info *job = jobq_list_get(scan->page, scan->index);
 
-        if (scan->stage == STAGES || scan->error || scan->is_stopped)
+        if (scan->position.source == JOBQ__SCAN_END || scan->error || scan->is_stopped)
             return NULL;
         if (!job)
             advance_page(scan);
@@ -430,9 +352,9 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
     }
     if (scan->is_for_action)
         return scan->job;
-    if (scan->stage == SUMMARY_STAGE && !scan->options.prefers_summaries)
+    if (scan->position.source == JOBQ__SCAN_SUMMARIES && !scan->options.prefers_summaries)
         scan->error = load_retained(scan);
-    write_cursor(scan, scan->after);
+    jobq__scan_position_save(&scan->position, scan->after);
     scan->job->cursor = scan->after;
     return scan->error ? NULL : scan->job;
 }
@@ -452,9 +374,9 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                         .started_ms = jobq__clock_mono_ms(),
                         .page_size = expected && expected < FIRST_PAGE ? expected : FIRST_PAGE};
     scan->selection.matches_short_ids = options->matches_short_ids;
-    start_stage(scan, 0);
-    if (options->after)
-        scan->error = parse_cursor(scan, options->after);
+    scan->position.selection = &scan->selection;
+    scan->position.in_lifecycle_order = is_for_action;
+    scan->error = jobq__scan_position_start(&scan->position, options->after);
     if (scan->error)
         return jobq_scan_finish(scan, NULL);
     *scan_out = scan;
@@ -486,8 +408,8 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
                                          .has_read_history = scan->has_read_history};
         if (scan->job)
             memcpy(result_out->next, scan->before, sizeof(scan->before));
-        else if (scan->stage < STAGES)
-            write_cursor(scan, result_out->next);
+        else if (scan->position.source != JOBQ__SCAN_END)
+            jobq__scan_position_save(&scan->position, result_out->next);
     }
     jobq_info_free(scan->job);
     jobq_list_free(scan->page);
