@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * A manual reservation: a job obtained from jobq_queue_reserve by a caller that runs its own loop.
- * reserve.c creates it, and reservation.c implements the operations on it.
+ * reserve.c creates it, settle.c ends it, and reservation.c has the other operations.
  *
  * In the store, a lease belongs to a worker, so each reservation registers a worker record of its
  * own. Renewing that record extends the job's lease.
@@ -10,7 +10,6 @@
 #define JOBQ_API_CLIENT_RESERVATION_H
 
 #include "core/job/job.h"
-#include "core/job/settlement.h"
 #include "core/queue.h"
 
 /* `job` must be the first member, because a jobq_job pointer is cast to this type. */
@@ -49,33 +48,5 @@ jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms);
  * as running, so that an expired lease counts as a crash of that job. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job);
-
-/* ---- ending an attempt ----------------------------------------------------------------------- */
-
-/* The caller reports an "outcome", such as failed. The retry policy turns it into a "disposition",
- * such as a retry in 10 s. A "settlement" writes that to the store. The functions below do this in
- * the order in which they are listed.
- *
- * `worker` is the id of the record that holds the job. It is a parameter because reserve.c also
- * ends jobs that it never delivers, such as expired ones, and their `worker_id` is still empty. */
-
-/* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
-void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
-                              int64_t delay_ms, jobq__disposition *out);
-/* A job can have "undos", functions that compensate its completed work as in a saga. If it would
- * end with undos that have not run, this may change the outcome and disposition, for example to a
- * retry that runs them. Returns 0 or a store error. */
-int jobq__reservation_review_undos(jobq__reservation *reservation, const char *worker,
-                                   jobq_outcome *outcome, jobq__disposition *disposition);
-/* Builds the job's settlement. The reservation owns the memory that it points to. */
-void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
-                                  jobq_outcome outcome, const jobq__disposition *disposition,
-                                  jobq_settlement *out);
-/* Sends the settlement. Returns 0 or a store error. Even after 0, settlement->result may say that
- * the store has refused it, for example with JOBQ_ELEASE. */
-int jobq__reservation_send(jobq__reservation *reservation, const char *worker,
-                           jobq_settlement *settlement);
-/* If such a `result` is negative, sets an error message and returns it. Otherwise returns 0. */
-int jobq__reservation_error(const jobq_job *job, int result);
 
 #endif

@@ -12,35 +12,31 @@
  *    is subject to a limit is "blocked" until the coordinator "admits" it.
  * 5. It marks the job as running, so that an expired lease counts as a crash.
  *
- * In the store, a lease belongs to a worker and covers all its jobs. Here each job needs a lease of
- * its own, so each reservation is registered as a separate worker. The handle (`jobq_queue`, which
- * serves any number of named queues) keeps one spare worker record for that purpose. Jobs are
- * fetched in its name, and step 5 hands it over to the reservation.
+ * The handle (`jobq_queue`, which serves any number of named queues) fetches in the name of a
+ * "spare worker", a record in the store that holds the lease. Step 5 hands that record over to the
+ * job. After an error it is abandoned instead, and the next call requeues any job that it holds.
  */
-#include <jobqueue/sys/worker.h>
 #include <string.h>
 
-#include "api/admin/prune.h"
+#include "api/client/maintenance.h"
 #include "api/client/reservation.h"
+#include "api/client/spare_worker.h"
+#include "api/client/undelivered.h"
 #include "core/pauses.h"
 #include "driver/lane.h"
+#include "orchestration/coordinator/blocking.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/demand.h"
+#include "orchestration/coordinator/hold.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
-#include "util/fork.h"
 
 enum {
     LEASE_MIN_MS = 100,
     LEASE_MAX_MS = 86400000,
-    MAINTAIN_LIMIT = 1000, /* the batch size of one maintenance call */
-    MAINTAIN_EVERY_MS = 1000,
-    MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000,
     MAX_REFETCHES = 16 /* how often in a row the coordinator may ask for another fetch */
 };
@@ -71,141 +67,54 @@ typedef struct {
     jobq__disposition block_disposition; /* what to store if must_block is set */
 } fetch_findings;
 
-/* Ensures that the handle has a spare worker record with at least half of its lease left. */
-static int ensure_spare_worker(jobq_queue *queue, int64_t lease_ms)
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+static bool is_paused(const jobq_queue *queue, jobq_slice name)
 {
-    jobq__spare_worker *spare = &queue->spare_worker;
-    int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
-    int rc;
-
-    /* An empty id means that there is no record. One from before a fork belongs to the parent. */
-    if (!spare->id[0] || spare->fork_generation != generation) {
-        jobq__id_new_worker(spare->id);
-        spare->fork_generation = generation;
-    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
-        return 0;
-    }
-
-    rc = jobq__reservation_renew(queue, spare->id, lease_ms, NULL);
-    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare record is simply recreated */
-        spare->id[0] = '\0';
-        return rc;
-    }
-    spare->lease_ms = lease_ms;
-    spare->until_mono_ms = now + lease_ms;
-    return 0;
+    return jobq__pauses_apply_to_caller(queue) || jobq__pauses_apply_to(queue, name);
 }
 
-/* ---- lost replies ---------------------------------------------------------------------------- */
-
-/* Call after an error that may have left a job reserved under the spare worker record, although the
- * caller never received it. The handle stops using that record, and the next jobq_queue_reserve
- * requeues its jobs (requeue_in_doubt). */
-static void mark_worker_in_doubt(jobq_queue *queue)
+static void exclude_paused(reserve_context *ctx)
 {
-    memcpy(queue->in_doubt_worker, queue->spare_worker.id, sizeof(queue->in_doubt_worker));
-    queue->spare_worker.id[0] = '\0';
+    ctx->unpaused_count = 0;
+    for (size_t i = 0; i < ctx->count; i++)
+        if (!is_paused(ctx->queue, ctx->queues[i]))
+            ctx->unpaused[ctx->unpaused_count++] = ctx->queues[i];
 }
 
-/* Requeues the jobs of the record that mark_worker_in_doubt has set aside, if any, and deletes the
- * record. An "exchange" is the store call that fetches jobs, "settles" reserved ones (stores what
- * becomes of them), or does both. */
-static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
+/* Selects the queues that are not paused, and returns 1 if there are any. Fetches normally report
+ * pause changes. If all queues are paused there is no fetch, so the pauses are polled. */
+static int choose_queues(reserve_context *ctx)
 {
-    jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
-                              .lease_ms = lease_ms};
-    int rc;
+    int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
-    if (!queue->in_doubt_worker[0])
-        return 0;
-    jobq__batch_reset(&queue->batch);
-    rc = jobq__store_list_reserved(queue->store, exchange.worker, &queue->batch);
-    if (rc == 0 && queue->batch.first) {
-        exchange.settle =
-            jobq_batch_alloc(&queue->batch, queue->batch.count * sizeof(*exchange.settle));
-        if (!exchange.settle)
-            return jobq__error_nomem();
+    exclude_paused(ctx);
+    if (rc == 0 && ctx->unpaused_count == 0) {
+        rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
+        exclude_paused(ctx);
     }
-
-    for (const jobq_record *record = queue->batch.first; rc == 0 && record; record = record->next)
-        exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
-    if (rc == 0 && exchange.settle_count)
-        rc = jobq__store_exchange(queue->store, &exchange);
-    if (rc < 0)
-        return jobq__count_if_failed(queue, rc);
-
-    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
-    /* An error is ignored, because the record expires anyway. */
-    jobq__store_deregister(queue->store, exchange.worker);
-    queue->in_doubt_worker[0] = '\0';
-    return 0;
+    /* A paused process keeps renewing its record, so that it stays in the list of workers. */
+    if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue))
+        rc = jobq__spare_worker_ensure(ctx->queue, ctx->lease_ms);
+    return rc < 0 ? rc : ctx->unpaused_count > 0;
 }
 
-/* ---- maintenance ----------------------------------------------------------------------------- */
-
-/* Sets *allowed to whether the jobs of workers with an expired lease may be rescued (requeued).
- *
- * A lease also expires while the store is down. So this process must first see the store working
- * for a grace period, in which a healthy worker renews its lease (core/rescue.h). This function
- * sleeps through that period. Otherwise a short-lived caller, such as `queue:work --once`, would
- * exit each time before the period ends, and the jobs would never be rescued. */
-static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
+/* Checks the pauses again, because the fetch may have reported a new one. Returns 1 if the fetched
+ * job's queue is paused, 0 if not, or an error code. */
+static int is_paused_now(reserve_context *ctx)
 {
-    jobq_queue *queue = ctx->queue;
-    jobq__rescue_decision decision;
-    int64_t max_gap_ms = MAX_CONTACT_GAP_MS; /* a longer gap restarts the grace period */
-
-    for (;;) {
-        int rc = jobq__store_now(queue->store, store_now_ms);
-
-        if (rc == 0) {
-            jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
-            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, ctx->queues,
-                                    ctx->count, &decision);
-        }
-        if (rc != 0)
-            return jobq__count_if_failed(queue, rc);
-        *allowed = decision.allowed;
-        if (decision.wait_ms == 0)
-            return 0;
-        if (decision.wait_ms > decision.own_lease_left_ms / 2)
-            return 0; /* waiting would risk the lease of a job that this process holds */
-
-        /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
-         * its lease, so its jobs must not be rescued. */
-        rc = ensure_spare_worker(queue, ctx->lease_ms);
-        if (rc < 0)
-            return rc;
-        if (jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
-            return 0;           /* interrupted by a signal */
-        max_gap_ms = INT64_MAX; /* from now on, this loop would notice an outage */
-    }
-}
-
-/* Makes due jobs ready, requeues the jobs of dead workers, and sets the time of the next run. */
-static int run_maintenance(reserve_context *ctx)
-{
-    jobq_queue *queue = ctx->queue;
-    int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
-    jobq__crash_entry crash_entry = {0}; /* the history entry for jobs whose worker has died */
-    jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
-                               .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
-                               .crash_entry_head =
-                                   jobq__slice(crash_entry.head, sizeof(crash_entry.head))};
-    int rc = await_rescue(ctx, &store_now, &params.allow_rescue);
+    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     if (rc < 0)
-        return rc;
-    now = jobq__clock_mono_ms();
-    jobq__crash_entry_init(&crash_entry, store_now);
-    params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
-    rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &params));
-    if (rc < 0)
-        return rc;
-    if (params.next_due_ms && params.next_due_ms - params.now_ms < wait)
-        wait = params.next_due_ms > params.now_ms ? params.next_due_ms - params.now_ms : 0;
-    queue->maintain_at_mono_ms = params.more ? now : now + wait;
-    return 0;
+        jobq__spare_worker_abandon(ctx->queue);
+    return rc < 0 ? rc : is_paused(ctx->queue, ctx->res->job.queue);
+}
+
+/* Returns true if the last fetch reported a change that may have resumed a skipped queue. */
+static bool may_have_resumed(const reserve_context *ctx)
+{
+    return ctx->unpaused_count > 0 && ctx->unpaused_count < ctx->count &&
+           ctx->control_version != ctx->queue->pauses.control_version;
 }
 
 /* ---- fetching -------------------------------------------------------------------------------- */
@@ -235,7 +144,7 @@ static int apply_limits_and_coordinate(jobq_queue *queue, const jobq_exchange *f
     findings->fetch_again = rc > 0;
     findings->must_block = record && must_block(fetch, record);
     if (rc < 0 && record)
-        mark_worker_in_doubt(queue);
+        jobq__spare_worker_abandon(queue);
     return rc < 0 ? rc : 0;
 }
 
@@ -317,7 +226,7 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
          * so, this applies the push and fetches again. */
         rc = jobq__deferred_refetch(queue->store, &exchange);
         if (rc < 0)
-            mark_worker_in_doubt(queue);
+            jobq__spare_worker_abandon(queue);
     }
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
@@ -325,7 +234,7 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
     findings->maintenance_overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
-            mark_worker_in_doubt(queue);
+            jobq__spare_worker_abandon(queue);
         return rc;
     }
 
@@ -334,235 +243,8 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
         return rc;
     rc = receive_job(ctx, findings);
     if (rc < 0)
-        mark_worker_in_doubt(queue);
+        jobq__spare_worker_abandon(queue);
     return rc < 0 ? rc : 1;
-}
-
-/* ---- starting or rejecting the fetched job --------------------------------------------------- */
-
-/* A rejected job is settled here, without reaching the caller. Its "disposition" is the decision,
- * such as to requeue it or to mark it dead, and a "settlement" is the store request for that. */
-
-/* Transfers the spare worker record to the reservation and marks the job as running. Returns 1 or
- * an error code. */
-static int mark_running(reserve_context *ctx)
-{
-    jobq__reservation *res = ctx->res;
-    int64_t now = jobq__clock_mono_ms();
-    int rc;
-
-    memcpy(res->worker_id, ctx->queue->spare_worker.id, sizeof(res->worker_id));
-    ctx->queue->spare_worker.id[0] = '\0'; /* the handle has no spare record now */
-    rc = jobq__reservation_renew(ctx->queue, res->worker_id, res->lease_ms, &res->job.token);
-    res->until_mono_ms = now + res->lease_ms;
-    if (rc == JOBQ_ELEASE)
-        return jobq__reservation_error(&res->job, rc);
-    return rc < 0 ? rc : 1;
-}
-
-/* Returns true if the job may be delivered. If not, for example because it is cancelled, expired or
- * undecodable, this sets the job's error, and *rejection says how to settle it. */
-static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *rejection)
-{
-    jobq_job *job = &res->job;
-    int decode_error = job->header_error;
-
-    if (!decode_error &&
-        jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
-        decode_error = JOBQ_EPAYLOAD;
-    if (jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job),
-                          res->cancel_request, decode_error, rejection))
-        return true;
-    if (rejection->error)
-        jobq_job_set_error(job, NULL, 0, rejection->error, strlen(rejection->error), NULL, 0, NULL,
-                           0);
-    if (rejection->result_error)
-        jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
-    if (!rejection->decided) /* the retry policy chooses the disposition */
-        jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
-                                 &rejection->disposition);
-    return false;
-}
-
-/* Sends a settlement under the spare worker record. After an error, the job must not be delivered
- * and may still be reserved. */
-static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
-{
-    const int rc = jobq__count_if_failed(
-        ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->spare_worker.id, settlement));
-
-    if (rc < 0)
-        mark_worker_in_doubt(ctx->queue);
-    return rc < 0 ? rc : 0;
-}
-
-/* Makes a write that must precede the job's start: JOBQ_OP_FREE_KEY or JOBQ_OP_STARTED. It is sent
- * as a settlement, but the job stays reserved. Returns 1 if the job may proceed, 0 if its lease was
- * lost, or an error code. */
-static int write_before_start(reserve_context *ctx, uint8_t op)
-{
-    const jobq_job *job = &ctx->res->job;
-    const jobq__disposition disposition = {.op = op, .counters = job->counters};
-    jobq_settlement settlement;
-    int rc;
-
-    jobq__job_settlement(job, &disposition, &settlement);
-    rc = send_settlement(ctx, &settlement);
-    if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
-        rc = jobq__reservation_error(job, settlement.result);
-        mark_worker_in_doubt(ctx->queue);
-    }
-    return rc < 0 ? rc : settlement.result == 0;
-}
-
-/* Releases the unique key of a job with unique_scope=until_started, reports the start of a
- * rate-limited job, and marks the job as running. Returns like write_before_start. */
-static int start_job(reserve_context *ctx)
-{
-    const jobq_job *job = &ctx->res->job;
-    int rc = 1;
-
-    if (jobq__retry_frees_key(&job->policy, &job->counters))
-        rc = write_before_start(ctx, JOBQ_OP_FREE_KEY);
-    if (rc > 0 && ctx->res->admission & JOBQ_ADMISSION_RATE_LIMITED) {
-        rc = write_before_start(ctx, JOBQ_OP_STARTED);
-        jobq__coordinate_after_settlement(ctx->queue, job->queue);
-    }
-    return rc > 0 ? mark_running(ctx) : rc;
-}
-
-/* Settles a job that the caller will not see. Returns 0, even if the lease was lost, or an error
- * code.
- *
- * A job that has "undos" (functions that compensate its earlier work, as in a saga) may be retried
- * instead of dying, so that they can run. */
-static int settle_undelivered(reserve_context *ctx, const jobq__disposition *decided,
-                              jobq_outcome outcome)
-{
-    jobq__reservation *res = ctx->res;
-    jobq_settlement settlement;
-    jobq__disposition disposition = *decided;
-    int rc =
-        jobq__reservation_review_undos(res, ctx->queue->spare_worker.id, &outcome, &disposition);
-
-    if (rc < 0) {
-        mark_worker_in_doubt(ctx->queue);
-        return rc;
-    }
-    jobq__reservation_settlement(res, ctx->queue->spare_worker.id, outcome, &disposition,
-                                 &settlement);
-    rc = send_settlement(ctx, &settlement);
-    if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
-        ctx->queue->counters[JOBQ__COUNT_DEAD]++;
-        /* Without a worker, the `failed` callbacks of dead jobs would pile up in the store. */
-        jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
-    }
-    return rc;
-}
-
-/* ---- pauses ---------------------------------------------------------------------------------- */
-
-static bool is_paused(const jobq_queue *queue, jobq_slice name)
-{
-    return jobq__pauses_apply_to_caller(queue) || jobq__pauses_apply_to(queue, name);
-}
-
-static void exclude_paused(reserve_context *ctx)
-{
-    ctx->unpaused_count = 0;
-    for (size_t i = 0; i < ctx->count; i++)
-        if (!is_paused(ctx->queue, ctx->queues[i]))
-            ctx->unpaused[ctx->unpaused_count++] = ctx->queues[i];
-}
-
-/* Selects the queues that are not paused, and returns 1 if there are any. Exchanges normally report
- * pause changes. If all queues are paused there is no exchange, so the pauses are polled. */
-static int choose_queues(reserve_context *ctx)
-{
-    int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
-
-    exclude_paused(ctx);
-    if (rc == 0 && ctx->unpaused_count == 0) {
-        rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
-        exclude_paused(ctx);
-    }
-    /* A paused process keeps renewing its record, so that it stays in the list of workers. */
-    if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue))
-        rc = ensure_spare_worker(ctx->queue, ctx->lease_ms);
-    return rc < 0 ? rc : ctx->unpaused_count > 0;
-}
-
-/* Checks the pauses again, because the fetch may have reported a new one. Returns 1 if the fetched
- * job's queue is paused, 0 if not, or an error code. */
-static int is_paused_now(reserve_context *ctx)
-{
-    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
-
-    if (rc < 0)
-        mark_worker_in_doubt(ctx->queue);
-    return rc < 0 ? rc : is_paused(ctx->queue, ctx->res->job.queue);
-}
-
-/* ---- the loop -------------------------------------------------------------------------------- */
-
-static int requeue_job(reserve_context *ctx)
-{
-    const jobq__disposition requeue = {.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters};
-
-    return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
-}
-
-/* Makes the fetched job wait until its limits admit it. Returns 0 or an error code.
- *
- * Suppose that a limit is set on a queue that already has 10000 ready jobs. None of them has been
- * admitted (`admission` is 0), and blocking one per fetch would be slow. After meeting such a job,
- * this function therefore blocks the ones behind it in batches. */
-static int block_job(reserve_context *ctx, const jobq__disposition *disposition)
-{
-    jobq_queue *queue = ctx->queue;
-    int rc = settle_undelivered(ctx, disposition, JOBQ_OUTCOME_UNSTARTED);
-    bool has_more = rc == 0 && !ctx->res->admission;
-
-    while (has_more) {
-        rc = ensure_spare_worker(queue, ctx->lease_ms);
-        if (rc == 0)
-            rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->spare_worker.id),
-                                        ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
-        has_more = rc > 0;
-    }
-    if (rc < 0 && queue->spare_worker.id[0]) /* unless the record has been given up already */
-        mark_worker_in_doubt(queue);
-    return rc;
-}
-
-/* Starts the fetched job and returns 1, or settles it and returns 0. May return an error code. Sets
- * *was_blocked if the job is left to wait for a limit. */
-static int deliver_or_settle(reserve_context *ctx, const fetch_findings *findings,
-                             bool *was_blocked)
-{
-    jobq__start_rejection rejection;
-    const int paused = is_paused_now(ctx);
-
-    if (paused < 0)
-        return paused;
-    if (paused || findings->fetch_again)
-        return requeue_job(ctx);
-    /* Reject the job if its flow forbids the start, or its own state does. */
-    if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
-                                &ctx->res->job.counters, &rejection) ||
-        !run_start_checks(ctx->res, &rejection))
-        return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
-    if (!findings->must_block)
-        return start_job(ctx);
-    *was_blocked = true;
-    return block_job(ctx, &findings->block_disposition);
-}
-
-/* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
-static bool may_have_resumed(const reserve_context *ctx)
-{
-    return ctx->unpaused_count > 0 && ctx->unpaused_count < ctx->count &&
-           ctx->control_version != ctx->queue->pauses.control_version;
 }
 
 /* Like fetch_job, but first leaves out the paused queues. */
@@ -573,9 +255,83 @@ static int fetch_unpaused_job(reserve_context *ctx, fetch_findings *findings)
 
     if (has_queues <= 0)
         return has_queues;
-    rc = ensure_spare_worker(ctx->queue, ctx->lease_ms);
+    rc = jobq__spare_worker_ensure(ctx->queue, ctx->lease_ms);
     return rc < 0 ? rc : fetch_job(ctx, findings);
 }
+
+/* ---- delivering the fetched job -------------------------------------------------------------- */
+
+/* Transfers the spare worker record to the reservation and marks the job as running. Returns 1 or
+ * an error code. */
+static int mark_running(jobq__reservation *res)
+{
+    int64_t now = jobq__clock_mono_ms();
+    int rc;
+
+    memcpy(res->worker_id, res->queue->spare_worker.id, sizeof(res->worker_id));
+    res->queue->spare_worker.id[0] = '\0'; /* the handle has no spare record now */
+    rc = jobq__reservation_renew(res->queue, res->worker_id, res->lease_ms, &res->job.token);
+    res->until_mono_ms = now + res->lease_ms;
+    if (rc == JOBQ_ELEASE)
+        return jobq__reservation_error(&res->job, rc);
+    return rc < 0 ? rc : 1;
+}
+
+/* Releases the unique key of a job with unique_scope=until_started, reports the start of a
+ * rate-limited job, and marks the job as running. Returns 1, 0 if its lease was lost, or an error
+ * code. */
+static int start_job(jobq__reservation *res)
+{
+    const jobq_job *job = &res->job;
+    int rc = 1;
+
+    if (jobq__retry_frees_key(&job->policy, &job->counters))
+        rc = jobq__undelivered_prepare_start(res, JOBQ_OP_FREE_KEY);
+    if (rc > 0 && res->admission & JOBQ_ADMISSION_RATE_LIMITED) {
+        rc = jobq__undelivered_prepare_start(res, JOBQ_OP_STARTED);
+        jobq__coordinate_after_settlement(res->queue, job->queue);
+    }
+    return rc > 0 ? mark_running(res) : rc;
+}
+
+/* Returns false and fills *rejection if the job is, for example, cancelled, expired or
+ * undecodable. */
+static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *rejection)
+{
+    jobq_job *job = &res->job;
+    int decode_error = job->header_error;
+
+    if (!decode_error &&
+        jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
+        decode_error = JOBQ_EPAYLOAD;
+    return jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job),
+                             res->cancel_request, decode_error, rejection);
+}
+
+/* Starts the fetched job and returns 1, or gives it up and returns 0. May return an error code.
+ * Sets *was_blocked if the job is left to wait for a limit. */
+static int deliver_or_give_up(reserve_context *ctx, const fetch_findings *findings,
+                              bool *was_blocked)
+{
+    jobq__start_rejection rejection;
+    const int paused = is_paused_now(ctx);
+
+    if (paused < 0)
+        return paused;
+    if (paused || findings->fetch_again)
+        return jobq__undelivered_requeue(ctx->res);
+    if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
+                                &ctx->res->job.counters, &rejection))
+        return jobq__undelivered_settle(ctx->res, &rejection.disposition, rejection.outcome);
+    if (!run_start_checks(ctx->res, &rejection))
+        return jobq__undelivered_reject(ctx->res, &rejection);
+    if (!findings->must_block)
+        return start_job(ctx->res);
+    *was_blocked = true;
+    return jobq__undelivered_block(ctx->res, &findings->block_disposition);
+}
+
+/* ---- the loop -------------------------------------------------------------------------------- */
 
 /* Fetches jobs until one may start. Returns 1, 0 if there is none, or an error code. */
 static int fetch_deliverable_job(reserve_context *ctx)
@@ -606,8 +362,8 @@ static int fetch_deliverable_job(reserve_context *ctx)
         /* Delayed jobs are overdue and may have priority over this job, so requeue it. The caller
          * then runs maintenance, which makes them ready, and fetches again. */
         if (findings.maintenance_overdue)
-            return requeue_job(ctx);
-        delivered = deliver_or_settle(ctx, &findings, &was_blocked);
+            return jobq__undelivered_requeue(ctx->res);
+        delivered = deliver_or_give_up(ctx, &findings, &was_blocked);
         if (delivered != 0)
             return delivered;
         if (was_blocked) /* the coordinator has new input, so it may ask for more fetches */
@@ -617,7 +373,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
 
 static int maintain_and_fetch(reserve_context *ctx)
 {
-    const int rc = run_maintenance(ctx);
+    const int rc = jobq__reserve_maintain(ctx->queue, ctx->queues, ctx->count, ctx->lease_ms);
 
     ctx->maintained = true;
     return rc < 0 ? rc : fetch_deliverable_job(ctx);
@@ -639,8 +395,10 @@ static int fetch_with_maintenance(reserve_context *ctx)
 /* Returns 1 if ctx->res has a job for the caller, 0 if none is ready, or an error code. */
 static int reserve_job(reserve_context *ctx)
 {
-    int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
+    int rc = 0;
 
+    if (ctx->queue->in_doubt_worker[0])
+        rc = jobq__spare_worker_requeue_abandoned(ctx->queue, ctx->lease_ms);
     jobq__queue_flush_due_metrics(ctx->queue);
     if (rc == 0 && jobq__store_is_open(ctx->queue->store))
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The worker record in whose name jobq_queue_reserve fetches jobs.
+ *
+ * In the store, a lease belongs to a worker and covers all its jobs. A job from jobq_queue_reserve
+ * needs a lease of its own, and thus a worker record of its own. The queue handle keeps one "spare"
+ * record ready. A delivered job takes it, and gives it back when the attempt ends.
+ *
+ * If the reply to a fetch is lost, the record may hold a job that nobody runs. It is then
+ * abandoned, and the next jobq_queue_reserve requeues its jobs.
+ */
+#include "api/client/spare_worker.h"
+
+#include <string.h>
+
+#include "api/client/reservation.h"
+#include "core/job/settlement.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork.h"
+
+int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq__spare_worker *spare = &queue->spare_worker;
+    int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
+    int rc;
+
+    /* An empty id means that there is no record. One from before a fork belongs to the parent. */
+    if (!spare->id[0] || spare->fork_generation != generation) {
+        jobq__id_new_worker(spare->id);
+        spare->fork_generation = generation;
+    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
+        return 0;
+    }
+
+    rc = jobq__reservation_renew(queue, spare->id, lease_ms, NULL);
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare record is simply recreated */
+        spare->id[0] = '\0';
+        return rc;
+    }
+    spare->lease_ms = lease_ms;
+    spare->until_mono_ms = now + lease_ms;
+    return 0;
+}
+
+void jobq__spare_worker_abandon(jobq_queue *queue)
+{
+    memcpy(queue->in_doubt_worker, queue->spare_worker.id, sizeof(queue->in_doubt_worker));
+    queue->spare_worker.id[0] = '\0';
+}
+
+int jobq__spare_worker_requeue_abandoned(jobq_queue *queue, int64_t lease_ms)
+{
+    /* An exchange is the store call that "settles" reserved jobs, here by requeuing them. */
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
+                              .lease_ms = lease_ms};
+    int rc;
+
+    jobq__batch_reset(&queue->batch);
+    rc = jobq__store_list_reserved(queue->store, exchange.worker, &queue->batch);
+    if (rc == 0 && queue->batch.first) {
+        exchange.settle =
+            jobq_batch_alloc(&queue->batch, queue->batch.count * sizeof(*exchange.settle));
+        if (!exchange.settle)
+            return jobq__error_nomem();
+    }
+
+    for (const jobq_record *record = queue->batch.first; rc == 0 && record; record = record->next)
+        exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
+    if (rc == 0 && exchange.settle_count)
+        rc = jobq__store_exchange(queue->store, &exchange);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+
+    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
+    /* An error is ignored, because the record expires anyway. */
+    jobq__store_deregister(queue->store, exchange.worker);
+    queue->in_doubt_worker[0] = '\0';
+    return 0;
+}
