@@ -29,11 +29,13 @@ int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out);
 
-/* ---- cancel_and_retry.c ---------------------------------------------------------------------- */
+/* ---- cancel.c -------------------------------------------------------------------------------- */
 
 /* Implements jobq_queue_cancel for a flow id. `hard` also interrupts the running members. Returns
  * JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if the flow has yet to finish, or an error code. */
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
+
+/* ---- retry_and_delete.c ---------------------------------------------------------------------- */
 
 /* A callback that retries or deletes the jobs page->ids, and sets page->results for each. It can
  * refuse some, such as a job whose retry would be pointless. Returns 0 or an error code. */

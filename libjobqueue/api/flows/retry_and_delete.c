@@ -1,131 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels and deletes flows, and retries or deletes their dead jobs. A flow is a chain, batch or
- * graph of jobs, its "members", and may have callback jobs (then, catch, finally). Its state and
- * counters are in a "summary" record, which is stored with its "home" queue.
+ * Retries or deletes the dead jobs of a flow, and deletes a finished flow (start reading at
+ * jobq__flow_update). A flow is a chain, batch or graph of jobs, its "members", and may have
+ * callback jobs (then, catch, finally). Its state and counters are in a "summary" record, which is
+ * stored with its "home" queue.
  *
  * Flows change asynchronously: events are appended to a queue's event log, and workers apply them
  * later. The functions here also apply them (jobq__coordinator_catch_up), so that their effect is
  * visible when they return, even if no worker is running.
  */
-#include <jobqueue/control.h>
 
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/updater.h"
 #include "util/error.h"
 #include "util/str.h"
 
 enum { DEAD_PAGE = 500 };
-
-static int fail_finished(jobq_slice id, jobq_flow_state state)
-{
-    return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
-                                   "flow \"%.*s\" has already finished (%s)", (int)id.n,
-                                   (const char *)id.p, jobq_flow_state_name(state));
-}
-
-/* Returns the summary that replaces an unreadable one when its flow is cancelled. The members are
- * unknown and cannot be deleted, so this placeholder stays in the store to make workers skip
- * them. */
-static jobq__flow_summary discarded_summary(jobq_slice id)
-{
-    return (jobq__flow_summary){.id = id,
-                                .kind = JOBQ_FLOW_UNKNOWN,
-                                .state = JOBQ_FLOW_CANCELLED,
-                                .keep_for_ms = JOBQ__KEEP_DISCARDED_MS,
-                                .is_discarded = true,
-                                .is_sealed = true,
-                                .created_at_ms = jobq__flow_id_time_ms(id)};
-}
-
-static void append_event(jobq__txn *txn, const jobq__flow_event *event)
-{
-    jobq__event_list list = {.count = 1};
-
-    jobq__flow_event_encode(&list.events, event);
-    jobq__event_list_flush(&list, txn);
-    jobq__buf_free(&list.events);
-}
-
-/* Marks the flow as cancelled, and logs the event (`user_data`) that will cancel its members. That
- * event may wait behind a long backlog. The state is written at once, so that workers, which check
- * it before each member, start no more of them meanwhile. */
-static void store_cancellation(jobq__txn *txn, void *user_data)
-{
-    const jobq__flow_event *event = user_data;
-    jobq__flow_summary summary;
-
-    if (!jobq__flow_exists(txn, event->flow)) {
-        jobq__txn_fail(txn, txn->error ? txn->error : jobq__flow_not_found(event->flow));
-        return;
-    }
-    if (!jobq__flow_summary_get(txn, event->flow, &summary)) {
-        /* The summary is damaged. Replace it, and delete the note that reports the damage. */
-        summary = discarded_summary(event->flow);
-        jobq__txn_delete(txn, jobq__flow_damage_key(txn, event->flow));
-    }
-    if (summary.finished_at_ms > 0) {
-        jobq__txn_fail(txn, fail_finished(event->flow, (jobq_flow_state)summary.state));
-        return;
-    }
-    if (!jobq__flow_is_stopped(&summary))
-        summary.state = JOBQ_FLOW_CANCELLED;
-    jobq__flow_summary_put(txn, &summary);
-    append_event(txn, event);
-}
-
-/* Applies the pending events of all the flow's queues. A failed flow whose member was just retried
- * then counts as running again, and so can be cancelled. */
-static int apply_pending_retries(jobq__store *store, jobq_slice home, jobq_slice id)
-{
-    jobq__flow_summary summary;
-    jobq_slice queue;
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, store, home);
-    if (jobq__flow_summary_get(&txn, id, &summary)) {
-        while (jobq__flow_next_queue(&summary.queues, &queue)) {
-            queue = jobq__txn_copy(&txn, queue);
-            if (!queue.p)
-                break;
-            jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);
-        }
-    }
-    rc = txn.error;
-    jobq__txn_free(&txn);
-    return rc;
-}
-
-int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
-{
-    jobq_flow_status status = {0};
-    /* In this type of event, `count` is 1 if running members must be interrupted. */
-    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
-    jobq_slice home;
-    int rc = jobq__flow_find(queue, id, &status);
-
-    if (rc < 0)
-        return rc;
-
-    home = jobq__slice_text(status.queue);
-    event.to = home;
-    if (status.state == JOBQ_FLOW_FAILED)
-        rc = apply_pending_retries(queue->store, home, id);
-    if (rc >= 0)
-        rc = jobq__txn_run(queue->store, home, store_cancellation, &event);
-    if (rc < 0)
-        return jobq__count_if_failed(queue, rc);
-
-    jobq__coordinator_catch_up(queue->store, home, JOBQ__CATCH_UP_MS);
-    rc = jobq__flow_find(queue, id, &status);
-    jobq__error_clear(); /* the request is stored, even if its effect cannot be read */
-    return rc == 0 && status.finished_at_ms > 0 ? JOBQ_CANCELLED : JOBQ_CANCEL_PENDING;
-}
-
-/* ---- dead jobs ------------------------------------------------------------------------------- */
 
 /* Retries or deletes the dead (permanently failed) jobs of one flow, page by page. The flow has a
  * key for each of them, which consists of a common prefix and the job's id. */
@@ -267,7 +158,7 @@ static void expire_flow(jobq__txn *txn, void *user_data)
 }
 
 /* Deletes a finished flow. Returns 1, 0 if the flow has to stay, or an error code. A flow of
- * unknown kind stays because it is unreadable, or is the placeholder from discarded_summary. */
+ * unknown kind stays because it is unreadable, or makes workers skip its members (cancel.c). */
 static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *status)
 {
     int rc = 0;
