@@ -36,9 +36,4 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
 /* Copies the step's current state to the public struct that the extension sees. */
 void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out);
 
-/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
- * Order.php:12`. The strings are copied into memory that the job owns. */
-jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
-                                      const jobq_step_failure *failure);
-
 #endif

@@ -12,11 +12,13 @@
 #include "api/steps/list.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* ---- ordering -------------------------------------------------------------------------------- */
 
@@ -190,4 +192,24 @@ int jobq_queue_steps(jobq_queue *queue, const char *id,
         visit(&list.steps[i].info, user_data);
     jobq__batch_free(&list.batch);
     return rc;
+}
+
+bool jobq__step_list_has_record(const jobq__step_list *list, char key_kind,
+                                const jobq_step_info *info)
+{
+    /* undos.items has all of the job's records, including those of its steps. */
+    const jobq_slice record = jobq__step_attachment_find(list->undos.items, list->undos.item_count,
+                                                         key_kind, info->name, info->occurrence);
+
+    return record.p != NULL;
+}
+
+const char *jobq__step_list_title(jobq__step_list *list, const char *name, int64_t occurrence)
+{
+    char title[JOBQ__STEP_NAME_MAX + 24];
+
+    if (occurrence == 0)
+        return name;
+    jobq__format(title, sizeof(title), "%s #%llu", name, (unsigned long long)occurrence + 1);
+    return jobq__arena_slice(&list->batch.arena, title, strlen(title) + 1).p;
 }

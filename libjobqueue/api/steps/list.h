@@ -32,4 +32,12 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
  * The steps in the list already have them. Call this for a running step that is not stored yet. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info);
 
+/* Whether the job has stored a step (JOBQ__KEY_STEP) or an undo (JOBQ__KEY_UNDO) for `info`. */
+bool jobq__step_list_has_record(const jobq__step_list *list, char key_kind,
+                                const jobq_step_info *info);
+
+/* Returns "charge" for the first step of that name and "charge #2" for the second, or NULL if out
+ * of memory. */
+const char *jobq__step_list_title(jobq__step_list *list, const char *name, int64_t occurrence);
+
 #endif

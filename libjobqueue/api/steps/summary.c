@@ -1,23 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out what a job's steps and undos are doing now, for the console and the dashboard.
+ * Works out what each of a job's steps is doing now, for the console and the dashboard.
  *
  * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step, like a compensation in a saga. It is
- * "pending" while it may still have to run, and the undos are "requested" when the job gives up or
- * is cancelled.
+ * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
+ * reverses a charge.
  *
  * A step's stored record is not enough: it stays as it is when the job dies or is undone, and a
  * running step may have none. This file therefore combines the records with the state of the job
  * and with its worker's last heartbeat.
- *
- * A job's runs are numbered from 1, and `fence` is the number of the current or last run.
  */
 #include <jobqueue/sys/step_summary.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "api/steps/list.h"
+#include "api/steps/undo_summary.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -39,120 +36,6 @@ static bool is_unused_signal(const jobq_step_info *info)
 {
     return info->kind == JOBQ_STEP_KIND_SIGNAL;
 }
-
-/* Whether the job has stored a step or undo, as `key_kind` says, with this name and occurrence. */
-static bool has_record(const jobq__step_list *list, char key_kind, const jobq_step_info *info)
-{
-    /* undos.items has all of the job's records, including those of its steps. */
-    const jobq_slice record = jobq__step_attachment_find(list->undos.items, list->undos.item_count,
-                                                         key_kind, info->name, info->occurrence);
-
-    return record.p != NULL;
-}
-
-/* Returns "charge" for the first step of that name and "charge #2" for the second, or NULL if out
- * of memory. */
-static const char *make_title(jobq__step_list *list, const char *name, int64_t occurrence)
-{
-    char title[JOBQ__STEP_NAME_MAX + 24];
-
-    if (occurrence == 0)
-        return name;
-    jobq__format(title, sizeof(title), "%s #%llu", name, (unsigned long long)occurrence + 1);
-    return jobq__arena_slice(&list->batch.arena, title, strlen(title) + 1).p;
-}
-
-/* ---- undos ----------------------------------------------------------------------------------- */
-
-static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
-{
-    if (undos->has_unfinished_undo) /* an undo has started, but has not succeeded */
-        return JOBQ_UNDO_STATE_FAILED;
-    if (undos->pending > 0)
-        return undos->is_requested ? JOBQ_UNDO_STATE_FAILED : JOBQ_UNDO_STATE_PENDING;
-    return undos->is_requested && undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
-}
-
-/* Returns the number of the last run before an operator retried the job, or 0. Such a retry resets
- * `deliveries` but not `fence`, so a job in run 7 with 2 deliveries was retried after run 5. */
-static int64_t last_run_before_retry(const jobq_record *job)
-{
-    return job->fence - job->counters.deliveries;
-}
-
-static jobq_undo_state undo_state_of(const jobq__step_list *list)
-{
-    const jobq_record *job = job_of(list);
-    const jobq__undos *undos = &list->undos;
-
-    if (job->state == JOBQ_DONE)
-        return JOBQ_UNDO_STATE_NONE;
-    if (job->state == JOBQ_DEAD)
-        return undo_state_of_dead_job(undos);
-    if (!undos->is_requested)
-        return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
-    if (jobq__undo_request_applies(undos, last_run_before_retry(job)))
-        return JOBQ_UNDO_STATE_UNDOING;
-    /* The job was undone completely and then retried. The old request no longer applies. */
-    return JOBQ_UNDO_STATE_NONE;
-}
-
-static int compare_newest_first(const void *left, const void *right)
-{
-    const jobq__stored_step *a = left, *b = right;
-
-    return (a->record.position < b->record.position) - (a->record.position > b->record.position);
-}
-
-/* Sets the number of pending undos and the titles of the newest ones. It reads the undos' own
- * records instead of the listed steps, because an undo stays pending when a retry discards its
- * step. */
-static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
-{
-    const jobq__undos *undos = &list->undos;
-    /* The extra element lets the loop decode a record before it knows whether to keep it. */
-    jobq__stored_step *pending =
-        jobq_batch_alloc(&list->batch, (undos->pending + 1) * sizeof(*pending));
-    size_t count = 0;
-
-    if (!pending)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < undos->item_count; i++)
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &pending[count]) &&
-            jobq__undo_is_pending(undos, &pending[count].record))
-            count++;
-    qsort(pending, count, sizeof(*pending), compare_newest_first);
-    for (size_t i = 0; i < count && i < JOBQ_MAX_PENDING_TITLES; i++) {
-        summary->pending_titles[i] = make_title(list, pending[i].name, pending[i].occurrence);
-        if (!summary->pending_titles[i])
-            return jobq__error_nomem();
-    }
-    summary->pending_undos = undos->pending;
-    return 0;
-}
-
-/* Marks the steps from which a dead job can be retried, going backwards from the last one.
- *
- * A retry from a step discards all later steps, and the step itself if it has succeeded. Suppose
- * that the steps are A, B and C, and that B has pushed child jobs and has an undo. Discarding B
- * would push the children a second time. A retry is then offered from C, and from B unless B has
- * succeeded, but neither from A nor from the very beginning ("fresh"). */
-static void add_allowed_retries(jobq_step_summary *summary, const jobq__step_list *list)
-{
-    for (size_t i = summary->count; i-- > 0;) {
-        const jobq_step_info *info = &summary->steps[i].info;
-        const bool has_children = info->flow_id != NULL;
-
-        if (has_children && has_record(list, JOBQ__KEY_UNDO, info)) {
-            summary->steps[i].can_retry_from = info->step.state != JOBQ_STEP_DONE;
-            return;
-        }
-        summary->steps[i].can_retry_from = !is_unused_signal(info);
-    }
-    summary->can_retry_fresh = true;
-}
-
-/* ---- the step that the worker reports -------------------------------------------------------- */
 
 static jobq_running_step find_step_in_heartbeat(const jobq_workers *workers, const jobq_record *job)
 {
@@ -178,14 +61,12 @@ static void add_step_from_heartbeat(owned_summary *owned)
                            .started_at_ms = step.started_at_ms};
 
     if (!step.name || strlen(step.name) > JOBQ__STEP_NAME_MAX ||
-        has_record(&owned->list, JOBQ__KEY_STEP, &info))
+        jobq__step_list_has_record(&owned->list, JOBQ__KEY_STEP, &info))
         return;
     /* Like a stored step, it shows its idempotency key and whether it has a pending undo. */
     jobq__step_list_add_undo_and_key(&owned->list, &info);
     owned->summary.steps[owned->summary.count++].info = info;
 }
-
-/* ---- the status of each step ----------------------------------------------------------------- */
 
 /* For a step without an outcome: whether the job is in it now or will return to it. */
 static bool is_current(const jobq__step_list *list, const jobq_step_info *info)
@@ -196,8 +77,8 @@ static bool is_current(const jobq__step_list *list, const jobq_step_info *info)
         return false;
     if (!list->undos.is_requested || info->kind == JOBQ_STEP_KIND_UNDO)
         return true;
-    /* Once the undos are requested, later runs do not continue an ordinary step. But if the job was
-     * cancelled while it was running, that same run may still be executing the step. */
+    /* The job is being undone, so later runs do not continue an ordinary step. But if it was
+     * cancelled in the current run (number `fence`), that run may still be in the step. */
     return job->state == JOBQ_RESERVED && job->fence == list->undos.request.fence;
 }
 
@@ -243,7 +124,7 @@ static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
     for (jobq_step_entry *step = summary->steps; step < summary->steps + summary->count; step++) {
         const jobq_step_info *info = &step->info;
 
-        step->title = make_title(list, info->name, info->occurrence);
+        step->title = jobq__step_list_title(list, info->name, info->occurrence);
         if (!step->title)
             return jobq__error_nomem();
         step->status = status_of(list, info);
@@ -259,8 +140,6 @@ static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
             summary->running ? summary->running->info.started_at_ms : last_activity_ms(summary);
     return 0;
 }
-
-/* ---- the summary ----------------------------------------------------------------------------- */
 
 static int summarize(jobq_queue *queue, owned_summary *owned)
 {
@@ -282,15 +161,9 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
     for (size_t i = 0; i < list->count; i++)
         summary->steps[summary->count++].info = list->steps[i].info;
     add_step_from_heartbeat(owned);
-    summary->undo_state = undo_state_of(list);
-    if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
-        rc = add_pending_undos(summary, list);
-        if (rc < 0)
-            return rc;
-    }
-    if (job->state == JOBQ_DEAD && (summary->undo_state == JOBQ_UNDO_STATE_NONE ||
-                                    summary->undo_state == JOBQ_UNDO_STATE_PENDING))
-        add_allowed_retries(summary, list);
+    rc = jobq__step_summary_add_undos(summary, list);
+    if (rc < 0)
+        return rc;
     return describe_steps(summary, list);
 }
 
@@ -321,14 +194,4 @@ void jobq_step_summary_free(jobq_step_summary *summary)
     jobq_workers_free(owned->workers);
     jobq__batch_free(&owned->list.batch);
     jobq__free(owned);
-}
-
-int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out)
-{
-    jobq__step_list list;
-    const int rc = jobq__step_list_read(queue, id, &list);
-
-    *state_out = rc < 0 ? JOBQ_UNDO_STATE_NONE : undo_state_of(&list);
-    jobq__batch_free(&list.batch);
-    return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }

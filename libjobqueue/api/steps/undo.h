@@ -49,12 +49,4 @@ void jobq__undo_complete_rollback(jobq_job *job);
  * job dead as undo_failed, with `cause` in its error message. */
 void jobq__undo_fail_rollback(jobq_job *job, const char *cause);
 
-/* Guards an ordinary run. Suppose that the first try ran "charge", which has an undo, and this try
- * took a branch without that step. The job would succeed with a charge that its handler knows
- * nothing of, so this function fails it.
- *
- * `verb` tells the error message what the handler has just done: "returned", or "committed" (made
- * its steps final). Returns 1 if it failed the job, 0 if not, or an error code. */
-int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb);
-
 #endif

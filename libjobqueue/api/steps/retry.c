@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Counts the failed tries of a step, and decides whether it is retried. A step is a named part of a
+ * handler whose outcome is stored, so that a later run of the job does not repeat it. A try fails
+ * in one of two ways:
+ *
+ * - The step's function throws. The retry follows after the step's backoff.
+ * - A crash or timeout interrupts it. The job's next run finds the cause in the job's history.
+ *
+ * This file changes the step's record only in memory. The caller stores it.
+ */
+#include "api/steps/retry.h"
+
+#include <string.h>
+
+#include "core/job/backoff.h"
+#include "util/rng.h"
+#include "util/str.h"
+
+/* Returns the backoff after that many failures, or -1 if the step is not retried. */
+int64_t jobq__step_retry_delay(const jobq_job *job, const jobq__policy *policy, int64_t failures)
+{
+    const int64_t delay_ms = jobq__backoff_add_jitter(jobq__backoff_ms(&policy->backoff, failures),
+                                                      policy->jitter, jobq__rng_unit());
+    const bool is_late =
+        policy->retry_until_at_ms && jobq__steps_now(job) + delay_ms >= policy->retry_until_at_ms;
+
+    return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
+}
+
+/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
+ * Order.php:12`. The job owns the strings. */
+jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
+                                      const jobq_step_failure *failure)
+{
+    const bool is_undo = begun->record.kind == JOBQ_STEP_KIND_UNDO; /* reverses a step */
+    const char *location = failure->where ? failure->where : "";
+    char where[JOBQ__JOB_ERROR_WHERE_MAX];
+
+    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", is_undo ? "undo of " : "", begun->name,
+                 *location ? " at " : "", location);
+    return jobq__job_error_copy(
+        job, &job->arena,
+        (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
+                          jobq__slice_text(failure->message ? failure->message : ""),
+                          jobq__slice_text(where),
+                          jobq__slice_text(failure->trace ? failure->trace : "")});
+}
+
+static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *failure)
+{
+    return failure->is_final || (policy->fail_on_timeout && failure->error_class &&
+                                 strcmp(failure->error_class, "timed_out") == 0);
+}
+
+/* Counts a failed try in `record` and keeps its error. `is_final` means that no retry follows. */
+static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
+                               jobq__job_error error, bool is_final)
+{
+    record->error_class = error.class_name.p;
+    record->error_message = job->policy.error_class_only ? "" : error.message.p;
+    record->error_where = error.where.p;
+    record->error_trace = job->policy.error_class_only ? "" : error.trace.p;
+    record->failed_in_fence = job->fence; /* the number of the current run */
+    record->failures++;
+    if (is_final) {
+        record->state = JOBQ_STEP_FAILED;
+        record->ended_at_ms = jobq__steps_now(job);
+    }
+}
+
+/* Counts a try whose function has thrown. Returns whether the step is retried. */
+bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
+                              const jobq__policy *policy, const jobq_step_failure *failure,
+                              jobq__job_error error)
+{
+    const int64_t delay_ms = forbids_retry(policy, failure)
+                                 ? -1
+                                 : jobq__step_retry_delay(job, policy, record->failures + 1);
+    const bool will_retry = delay_ms >= 0;
+
+    set_failure_fields(job, record, error, /* is_final */ !will_retry);
+    record->is_started = false; /* or the next run could count this try again, as interrupted */
+    record->error_code = failure->code;
+    if (will_retry)
+        record->due_at_ms = jobq__steps_now(job) + delay_ms;
+    return will_retry;
+}
+
+/* Returns why the previous run ended, from the last entry in the job's history that is not a
+ * release. The default is a crash, because a worker that died may have left no entry. The strings
+ * are in job->scratch. */
+static jobq_step_failure read_interruption(jobq_job *job)
+{
+    jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
+    const jobq_record *found = jobq__job_find_record(job);
+    jobq__history_entry entry;
+
+    for (size_t i = 0; found && i < found->history_count; i++)
+        if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
+            entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)
+            failure = (jobq_step_failure){
+                .error_class = entry.outcome.p, .message = entry.message.p, .trace = entry.trace.p};
+    if (strcmp(failure.error_class, "lease_lost") == 0) /* the whole worker died */
+        failure.error_class = "crashed";
+    return failure;
+}
+
+/* Counts the try that an earlier run could not finish as a failure. The job has already waited
+ * between the two runs, so no further backoff applies. */
+void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
+{
+    const jobq_step_failure failure = read_interruption(job);
+    jobq__step_record *record = &begun->record;
+    bool has_crashed_too_often, is_final;
+
+    if (strcmp(failure.error_class, "crashed") == 0)
+        record->crashes++;
+    record->error_code = failure.code;
+
+    policy.backoff = (jobq__backoff){.count = 1}; /* a single delay of 0 */
+    /* With unlimited tries (0), max_crashes still ends a step that keeps crashing. */
+    has_crashed_too_often =
+        policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes;
+    is_final = jobq__step_retry_delay(job, &policy, record->failures + 1) < 0 ||
+               forbids_retry(&policy, &failure) || has_crashed_too_often;
+    set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
+}

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Works out how far a job's rollback has got, and from which steps an operator may retry the job.
+ * The console and the dashboard show both.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
+ * reverses a charge. An undo is "pending" while it may still have to run, and the undos are
+ * "requested" when the job gives up or is cancelled.
+ */
+#include "api/steps/undo_summary.h"
+
+#include <stdlib.h>
+
+#include "util/error.h"
+
+static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
+{
+    if (undos->has_unfinished_undo) /* an undo has started, but has not succeeded */
+        return JOBQ_UNDO_STATE_FAILED;
+    if (undos->pending > 0)
+        return undos->is_requested ? JOBQ_UNDO_STATE_FAILED : JOBQ_UNDO_STATE_PENDING;
+    return undos->is_requested && undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
+}
+
+/* Returns the number of the last run before an operator retried the job, or 0. Such a retry resets
+ * `deliveries` but not `fence`, the number of the run. A job in run 7 with 2 deliveries was thus
+ * retried after run 5. */
+static int64_t last_run_before_retry(const jobq_record *job)
+{
+    return job->fence - job->counters.deliveries;
+}
+
+static jobq_undo_state undo_state_of(const jobq__step_list *list)
+{
+    const jobq_record *job = list->batch.first;
+    const jobq__undos *undos = &list->undos;
+
+    if (job->state == JOBQ_DONE)
+        return JOBQ_UNDO_STATE_NONE;
+    if (job->state == JOBQ_DEAD)
+        return undo_state_of_dead_job(undos);
+    if (!undos->is_requested)
+        return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
+    if (jobq__undo_request_applies(undos, last_run_before_retry(job)))
+        return JOBQ_UNDO_STATE_UNDOING;
+    /* The job was undone completely and then retried. The old request no longer applies. */
+    return JOBQ_UNDO_STATE_NONE;
+}
+
+static int compare_newest_first(const void *left, const void *right)
+{
+    const jobq__stored_step *a = left, *b = right;
+
+    return (a->record.position < b->record.position) - (a->record.position > b->record.position);
+}
+
+/* Sets the number of pending undos and the titles of the newest ones. It reads the undos' own
+ * records instead of the listed steps, because an undo stays pending when a retry discards its
+ * step. */
+static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
+{
+    const jobq__undos *undos = &list->undos;
+    /* The extra element lets the loop decode a record before it knows whether to keep it. */
+    jobq__stored_step *pending =
+        jobq_batch_alloc(&list->batch, (undos->pending + 1) * sizeof(*pending));
+    size_t count = 0;
+
+    if (!pending)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < undos->item_count; i++)
+        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &pending[count]) &&
+            jobq__undo_is_pending(undos, &pending[count].record))
+            count++;
+    qsort(pending, count, sizeof(*pending), compare_newest_first);
+    for (size_t i = 0; i < count && i < JOBQ_MAX_PENDING_TITLES; i++) {
+        summary->pending_titles[i] =
+            jobq__step_list_title(list, pending[i].name, pending[i].occurrence);
+        if (!summary->pending_titles[i])
+            return jobq__error_nomem();
+    }
+    summary->pending_undos = undos->pending;
+    return 0;
+}
+
+/* Marks the steps from which a dead job can be retried, going backwards from the last one.
+ *
+ * A retry from a step discards all later steps, and the step itself if it has succeeded. Suppose
+ * that the steps are A, B and C, and that B has pushed child jobs and has an undo. Discarding B
+ * would push the children a second time. A retry is then offered from C, and from B unless B has
+ * succeeded, but neither from A nor from the very beginning ("fresh"). */
+static void add_allowed_retries(jobq_step_summary *summary, const jobq__step_list *list)
+{
+    for (size_t i = summary->count; i-- > 0;) {
+        const jobq_step_info *info = &summary->steps[i].info;
+        const bool has_children = info->flow_id != NULL;
+
+        if (has_children && jobq__step_list_has_record(list, JOBQ__KEY_UNDO, info)) {
+            summary->steps[i].can_retry_from = info->step.state != JOBQ_STEP_DONE;
+            return;
+        }
+        summary->steps[i].can_retry_from = info->kind != JOBQ_STEP_KIND_SIGNAL; /* not a step */
+    }
+    summary->can_retry_fresh = true;
+}
+
+int jobq__step_summary_add_undos(jobq_step_summary *summary, jobq__step_list *list)
+{
+    const jobq_record *job = list->batch.first;
+
+    summary->undo_state = undo_state_of(list);
+    if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
+        const int rc = add_pending_undos(summary, list);
+
+        if (rc < 0)
+            return rc;
+    }
+    if (job->state == JOBQ_DEAD && (summary->undo_state == JOBQ_UNDO_STATE_NONE ||
+                                    summary->undo_state == JOBQ_UNDO_STATE_PENDING))
+        add_allowed_retries(summary, list);
+    return 0;
+}
+
+int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out)
+{
+    jobq__step_list list;
+    const int rc = jobq__step_list_read(queue, id, &list);
+
+    *state_out = rc < 0 ? JOBQ_UNDO_STATE_NONE : undo_state_of(&list);
+    jobq__batch_free(&list.batch);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The part of a job's step summary (jobqueue/sys/step_summary.h) that describes its undos, the
+ * functions that reverse its completed steps if it gives up.
+ */
+#ifndef JOBQ_API_STEPS_UNDO_SUMMARY_H
+#define JOBQ_API_STEPS_UNDO_SUMMARY_H
+
+#include <jobqueue/sys/step_summary.h>
+
+#include "api/steps/list.h"
+
+/* Sets the summary's undo state, its pending undos, and the retries that they allow. The caller
+ * must have filled summary->steps. Returns 0 or JOBQ_ENOMEM. */
+int jobq__step_summary_add_undos(jobq_step_summary *summary, jobq__step_list *list);
+
+#endif
