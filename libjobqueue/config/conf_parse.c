@@ -5,7 +5,7 @@
  *
  * Each read_* function parses the n bytes at `p` into the field of its target, and each add_*
  * function parses one element of a list. They return 0, JOBQ_ENOMEM or JOBQ_EINVAL. The message for
- * an invalid value comes from conf.c.
+ * an invalid value comes from conf_errors.c.
  */
 #include <math.h>
 #include <string.h>
