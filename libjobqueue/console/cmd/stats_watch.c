@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * "stats --watch": an interactive terminal view of queues and workers. One loop redraws the screen
- * and then waits for a key, a Unix signal or the next refresh. A table title that starts with '>'
- * is aligned to the right.
+ * "stats --watch": an interactive terminal view of queues and workers. run_loop redraws the screen,
+ * and then waits for a key or the next refresh. A table title that starts with '>' is aligned to
+ * the right.
  */
-#include <errno.h>
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <string.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include "console/cmd/pauses.h"
@@ -19,10 +15,10 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
+#include "console/screen.h"
 #include "core/pauses.h"
 #include "core/queue.h"
 #include "util/clock.h"
-#include "util/platform.h"
 #include "util/str.h"
 
 enum { REFRESH_MS = 1000, HEADER_ROWS = 3, MIN_ROWS = 8, CTRL_C = 3 };
@@ -32,36 +28,9 @@ typedef struct {
     jobq__cli *cli;
     char **names; /* queues, sorted */
     size_t count, selected;
-    sigset_t signals;
-    int signal_fd, height;
     bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
     char message[256];     /* status line */
 } watch_view;
-
-/* ---- the terminal ---------------------------------------------------------------------------- */
-
-/* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
- * restored on exit. */
-static bool enter_raw_mode(struct termios *saved)
-{
-    struct termios raw;
-
-    if (tcgetattr(STDIN_FILENO, saved) != 0)
-        return false;
-    raw = *saved;
-    raw.c_lflag &= (tcflag_t) ~(ICANON | ECHO | ISIG);
-    raw.c_cc[VMIN] = 0;
-    raw.c_cc[VTIME] = 0;
-    fputs("\033[?1049h\033[?25l", stdout); /* alternate screen, hide cursor */
-    return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
-}
-
-static void restore_terminal(const struct termios *saved)
-{
-    fputs("\033[?25h\033[?1049l", stdout);
-    fflush(stdout);
-    tcsetattr(STDIN_FILENO, TCSADRAIN, saved);
-}
 
 JOBQ_PRINTF(2, 3)
 static void set_status(watch_view *view, const char *fmt, ...)
@@ -79,8 +48,6 @@ static void set_error_status(watch_view *view)
 {
     set_status(view, "error: %s", jobq_error_message(jobq_error_last()));
 }
-
-/* ---- drawing --------------------------------------------------------------------------------- */
 
 static bool fetch_queue_names(watch_view *view)
 {
@@ -156,9 +123,9 @@ static void draw_workers(watch_view *view, const jobq_workers *w, size_t rows)
 }
 
 /* The queues get up to two thirds of the free rows, and the workers get the rest. */
-static void draw_tables(watch_view *view)
+static void draw_tables(watch_view *view, int height)
 {
-    const size_t available = (size_t)view->height - HEADER_ROWS - FRAME_ROWS,
+    const size_t available = (size_t)height - HEADER_ROWS - FRAME_ROWS,
                  max_queues = available * 2 / 3;
     const bool has_names = fetch_queue_names(view);
     const size_t shown = view->count < max_queues ? view->count : max_queues;
@@ -177,24 +144,23 @@ static void draw_tables(watch_view *view)
 static void draw(watch_view *view)
 {
     const jobq__arena saved = view->cli->arena;
+    int height;
 
     view->cli->arena = (jobq__arena){0};
     jobq__terminal_detect(&view->cli->terminal, view->cli->parsed.no_color);
     view->cli->terminal.width = 0; /* keeps tables from continuing a row on a second line */
-    view->height = view->cli->terminal.height > MIN_ROWS ? view->cli->terminal.height : MIN_ROWS;
+    height = view->cli->terminal.height > MIN_ROWS ? view->cli->terminal.height : MIN_ROWS;
 
     fputs("\033[H\033[J", stdout); /* clear the screen */
     printf("%s  %s\n", jobq__cli_time(view->cli, jobq__clock_wall_ms()),
            jobq__cli_sanitize(view->cli, view->cli->display_dsn));
     puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
-    draw_tables(view);
-    printf("\033[%d;1H%s", view->height, view->message); /* on the last row */
+    draw_tables(view, height);
+    printf("\033[%d;1H%s", height, view->message); /* on the last row */
     fflush(stdout);
     jobq__arena_free(&view->cli->arena);
     view->cli->arena = saved;
 }
-
-/* ---- keys ------------------------------------------------------------------------------------ */
 
 /* Toggles the queue's own pause, or the global pause (of all queues) if `queue` is NULL. It reads
  * the store's list of pauses directly, because the two kinds must be told apart. */
@@ -253,11 +219,11 @@ static void handle_key(watch_view *view, char key)
     case CTRL_C:
         view->stop = true;
         break;
-    case 'k':
+    case 'k': /* up */
         if (view->selected > 0)
             view->selected--;
         break;
-    case 'j':
+    case 'j': /* down */
         if (view->selected + 1 < view->count)
             view->selected++;
         break;
@@ -276,75 +242,28 @@ static void handle_key(watch_view *view, char key)
     }
 }
 
-/* Up and down arrive as the escape sequences ESC [ A and ESC [ B, and act like k and j. */
-static char arrow_to_key(char last_byte)
-{
-    if (last_byte == 'A')
-        return 'k';
-    return last_byte == 'B' ? 'j' : ' ';
-}
-
-static void read_keys(watch_view *view)
-{
-    char keys[64];
-    const ssize_t n = read(STDIN_FILENO, keys, sizeof(keys));
-
-    for (ssize_t i = 0; i < n && !view->stop; i++) {
-        if (keys[i] == '\033' && i + 2 < n && (keys[i + 1] == '[' || keys[i + 1] == 'O')) {
-            i += 2;
-            handle_key(view, arrow_to_key(keys[i]));
-        } else {
-            handle_key(view, keys[i]);
-        }
-    }
-}
-
-/* ---- event loop ------------------------------------------------------------------------------ */
-
-/* Blocks the signals that the loop handles, and returns a descriptor that is readable when one is
- * pending, or -1. *set receives those signals, and *saved the previous mask. */
-static int block_signals_and_open_fd(sigset_t *set, sigset_t *saved)
-{
-    static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
-
-    sigemptyset(set);
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(handled); i++)
-        sigaddset(set, handled[i]);
-    pthread_sigmask(SIG_BLOCK, set, saved);
-    return jobq__os_signal_fd(set);
-}
-
-static void wait_and_handle_input(watch_view *view, int64_t ms)
-{
-    struct pollfd fds[] = {{view->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
-    int received;
-
-    if (poll(fds, 2, (int)ms) < 0 && errno != EINTR)
-        view->stop = true;
-    while ((received = jobq__os_signal_wait(&view->signals, 0)) > 0)
-        view->stop = view->stop || received != SIGWINCH; /* a resize only redraws */
-    if (fds[1].revents & POLLIN)
-        read_keys(view);
-    else if (fds[1].revents) /* the terminal was closed */
-        view->stop = true;
-}
-
-static void run_loop(watch_view *view)
+static void run_loop(watch_view *view, jobq__screen *screen)
 {
     const int64_t refresh_ms =
         view->cli->parsed.interval_ms ? view->cli->parsed.interval_ms : REFRESH_MS;
 
     while (!view->stop && !ferror(stdout)) {
+        char keys[JOBQ__SCREEN_MAX_KEYS];
+        int count;
+
         draw(view);
-        wait_and_handle_input(view, refresh_ms);
+        count = jobq__screen_wait(screen, refresh_ms, keys);
+        if (count < 0)
+            return;
+        for (int i = 0; i < count && !view->stop; i++)
+            handle_key(view, keys[i]);
     }
 }
 
 int jobq__cmd_stats_watch(jobq__cli *cli)
 {
     watch_view view = {.cli = cli};
-    struct termios saved;
-    sigset_t mask;
+    jobq__screen screen;
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet || cli->parsed.minutes || cli->parsed.args.count)
@@ -359,13 +278,9 @@ int jobq__cmd_stats_watch(jobq__cli *cli)
 
     if (!fetch_queue_names(&view)) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
-    view.signal_fd = block_signals_and_open_fd(&view.signals, &mask);
-    if (enter_raw_mode(&saved))
-        run_loop(&view);
-    restore_terminal(&saved);
-    if (view.signal_fd >= 0)
-        close(view.signal_fd);
-    pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    if (jobq__screen_open(&screen))
+        run_loop(&view, &screen);
+    jobq__screen_close(&screen);
     jobq_names_free(view.names, view.count);
     return JOBQ__EXIT_OK;
 }

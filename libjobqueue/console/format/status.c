@@ -6,11 +6,13 @@
  */
 #include "console/format/status.h"
 
+#include <jobqueue/sys/history.h>
 #include <string.h>
 
 #include "console/format/print.h"
 #include "core/workers.h"
 #include "util/clock.h"
+#include "util/str.h"
 
 const char *jobq__state_label(const char *state)
 {
@@ -77,4 +79,21 @@ void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers)
         may_prefetch |= worker->reserved > 1 && worker->reserved > worker->processes;
     if (may_prefetch && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "RUNNING includes prefetched jobs, which have not started yet");
+}
+
+void jobq__note_history_range(jobq__cli *cli, const char *queue)
+{
+    jobq_history history;
+
+    if (!jobq__cli_prints_text(cli) || jobq_queue_history(cli->queue, queue, &history) < 0)
+        return;
+    if (history.jobs > 0)
+        jobq__cli_notice(cli, "the history has %lld done job%s and reaches back to %s",
+                         (long long)history.jobs, jobq__plural(history.jobs),
+                         jobq__cli_time(cli, history.oldest_at_ms));
+    if (history.evicted_until_ms)
+        jobq__cli_notice(cli,
+                         "done jobs of queue \"%s\" up to %s were evicted; "
+                         "raise the option history_size to keep more",
+                         history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
 }

@@ -19,4 +19,8 @@ const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, cons
  * than it has processes. */
 void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers);
 
+/* Says how far back done jobs can be found. Most of them remain only as summaries in the history,
+ * whose size is limited. `queue` is NULL for all queues. */
+void jobq__note_history_range(jobq__cli *cli, const char *queue);
+
 #endif

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The show command: prints one job, or exports it with --raw. The id of a flow (a chain, batch or
+ * graph of jobs) is passed on to flows.c. An int result is an exit code.
+ */
+#include <jobqueue/steps.h>
+#include <string.h>
+
+#include "console/cmd/flows.h"
+#include "console/commands.h"
+#include "console/format/job.h"
+#include "console/format/print.h"
+#include "console/format/status.h"
+
+/* Writes the encoded payload for "push --raw", which has to guess its format: it assumes
+ * MessagePack if the bytes are valid MessagePack. One-byte JSON such as "5" is valid MessagePack
+ * too, but longer JSON never is. JSON therefore gets a trailing newline, which "push --raw"
+ * removes. */
+static void print_raw(const jobq_info *info)
+{
+    size_t n;
+    int format;
+    const void *body = jobq_info_body(info, &n, &format);
+
+    fwrite(body, 1, n, stdout);
+    if (format == JOBQ_FORMAT_JSON)
+        putchar('\n');
+}
+
+static void set_has_steps(const jobq_step_info *step, void *has_steps)
+{
+    (void)step;
+    *(bool *)has_steps = true;
+}
+
+/* Prints the job as a line for "push -". A job with steps (parts of its handler whose results are
+ * stored) is refused, because the export lacks those results and the steps would run again. */
+static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
+{
+    bool has_steps = false;
+
+    if (jobq_queue_steps(cli->queue, id, set_has_steps, &has_steps) < 0)
+        return jobq__cli_fail(cli);
+    if (has_steps)
+        return jobq__cli_usage(
+            cli,
+            "cannot export job \"%s\": it would repeat its stored steps; \"%s copy\" keeps them, "
+            "and --raw without --json writes the payload alone",
+            id, cli->program);
+    jobq__job_export(cli, info);
+    return 0;
+}
+
+static int report_lookup_error(jobq__cli *cli)
+{
+    const bool is_unknown = jobq_error_code(jobq_error_last()) == JOBQ_ENOTFOUND;
+    const int code = jobq__cli_fail(cli);
+
+    if (is_unknown && !cli->parsed.raw)
+        jobq__note_history_range(cli, /* queue */ NULL);
+    return code;
+}
+
+int jobq__cmd_show(jobq__cli *cli)
+{
+    jobq_info *info;
+    int rc, code = jobq__cli_open(cli);
+    const char *id = cli->parsed.args.items[0];
+
+    if (code)
+        return code;
+
+    if (jobq_id_is_flow(id, strlen(id)))
+        return jobq__flow_show(cli, id);
+
+    /* jobq_queue_find_recent also searches the history of done jobs, which has no payloads. */
+    if (cli->parsed.raw)
+        rc = jobq_queue_find(cli->queue, id, strlen(id), &info);
+    else
+        rc = jobq_queue_find_recent(cli->queue, id, strlen(id), &info);
+    if (rc < 0)
+        return report_lookup_error(cli);
+
+    if (cli->parsed.raw && cli->parsed.json) {
+        code = export_job(cli, id, info);
+    } else if (cli->parsed.raw && !cli->terminal.tty_out) {
+        print_raw(info);
+    } else {
+        jobq__job_print(cli, info);
+    }
+    jobq_info_free(info);
+    return code;
+}
