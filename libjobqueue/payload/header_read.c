@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decodes and validates a job header, which is stored beside the payload (the "body"). It has a
+ * version byte, a byte for the body's format, and an optional MessagePack map of push options. For
+ * example, 1, 'm', {"t": 3, "o": 5000} means 3 tries and a timeout of 5 seconds.
+ *
+ * header_fields.h describes the keys. The plain integer and string options are listed in the X
+ * macros JOBQ__HEADER_INTEGERS and JOBQ__HEADER_STRINGS (header.h), which repeat a macro for each
+ * option.
+ */
+#include <string.h>
+
+#include "payload/header.h"
+#include "payload/header_fields.h"
+#include "payload/reader.h"
+#include "util/error.h"
+
+typedef struct {
+    jobq_reader reader;
+    jobq_slice map; /* the bytes after the version and format */
+    jobq__arena *arena;
+    jobq__header header;
+    char *unknown; /* the memory of header.unknown */
+    int code;      /* the first error, after which the functions below do nothing */
+} header_reader;
+
+static int malformed(const char *message)
+{
+    return jobq__error_set(JOBQ_EPAYLOAD, "job header is malformed: %s", message);
+}
+
+/* Records an error unless `condition` holds. Returns whether reading can continue. */
+static bool require(header_reader *in, bool condition, const char *message)
+{
+    if (!condition && in->code == 0)
+        in->code = malformed(message);
+    return in->code == 0;
+}
+
+/* Returns nil after an error, and after the complete map. */
+static jobq_token next_token(header_reader *in)
+{
+    jobq_token t = {.kind = JOBQ_NIL};
+    const int rc = in->code ? 0 : jobq__reader_step(&in->reader, &t);
+
+    if (rc < 0)
+        in->code = rc == JOBQ_EPAYLOAD ? malformed(jobq_error_message(jobq_error_last())) : rc;
+    return t;
+}
+
+static void *allocate(header_reader *in, size_t n)
+{
+    void *p = in->code ? NULL : jobq__arena_alloc(in->arena, n);
+
+    if (!p && in->code == 0)
+        in->code = jobq__error_nomem();
+    return p;
+}
+
+static int64_t read_number(header_reader *in, const char *message)
+{
+    const jobq_token t = next_token(in);
+
+    return require(in, t.kind == JOBQ_INT && t.as.integer >= 0, message) ? t.as.integer : 0;
+}
+
+static bool read_flag(header_reader *in, const char *message)
+{
+    const jobq_token t = next_token(in);
+
+    return require(in, t.kind == JOBQ_BOOL, message) && t.as.boolean;
+}
+
+/* Reads a string without copying it. The result points into the encoded header. */
+static jobq_slice read_string(header_reader *in, const char *message)
+{
+    const jobq_token t = next_token(in);
+
+    return require(in, t.kind == JOBQ_STR, message) ? (jobq_slice){t.as.text.p, t.as.text.n}
+                                                    : (jobq_slice){"", 0};
+}
+
+/* Reads a string into the arena. The copy ends with a NUL, because the arena's memory is zeroed. */
+static jobq_slice copy_string(header_reader *in, const char *message)
+{
+    const jobq_slice text = read_string(in, message);
+    char *copy = allocate(in, text.n + 1);
+
+    return (jobq_slice){copy ? memcpy(copy, text.p, text.n) : NULL, text.n};
+}
+
+/* Begins a list or map and returns its length, or 0 after an error. */
+static size_t read_count(header_reader *in, jobq_kind kind, size_t min, size_t max,
+                         const char *message)
+{
+    const jobq_token t = next_token(in);
+    const bool is_valid = t.kind == kind && t.as.count >= min && t.as.count <= max;
+
+    return require(in, is_valid, message) ? t.as.count : 0;
+}
+
+static void read_backoff(header_reader *in, bool exponential)
+{
+    const char *message =
+        exponential ? "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0"
+                    : "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0";
+    const size_t n = read_count(in, JOBQ_LIST, exponential ? 2 : 1,
+                                exponential ? 2 : JOBQ__HEADER_BACKOFF_MAX, message);
+
+    for (size_t i = 0; i < n; i++)
+        in->header.backoff_ms[i] = read_number(in, message);
+    in->header.has_backoff = true;
+    in->header.backoff_exponential = exponential;
+    in->header.backoff_count = (uint8_t)(exponential ? 0 : n);
+}
+
+static void read_context(header_reader *in)
+{
+    static const char message[] = "\"c\" (context) must be a map of strings to strings";
+    const size_t n = read_count(in, JOBQ_MAP, 0, SIZE_MAX, message);
+    jobq__pair *pairs = allocate(in, (n ? n : 1) * sizeof(*pairs));
+
+    for (size_t i = 0; pairs && i < n; i++) {
+        pairs[i].key = read_string(in, message);
+        pairs[i].value = read_string(in, message);
+    }
+    in->header.context = pairs;
+    in->header.context_count = n;
+}
+
+static void read_flow(header_reader *in)
+{
+    static const char message[] = "\"f\" (flow) must be a list of two or three short strings";
+    jobq_slice *const fields[] = {&in->header.flow.id, &in->header.flow.home, &in->header.flow.key};
+    const size_t n = read_count(in, JOBQ_LIST, 2, 3, message);
+
+    for (size_t i = 0; i < n; i++) {
+        *fields[i] = copy_string(in, message);
+        require(in, fields[i]->n > 0 && fields[i]->n <= UINT8_MAX, message);
+    }
+}
+
+static void read_arguments(header_reader *in)
+{
+    const jobq_token t = next_token(in);
+
+    if (require(in, t.kind == JOBQ_BYTES && t.as.text.n > 0, "\"p\" (arguments) must be bytes"))
+        in->header.arguments = (jobq_slice){t.as.text.p, t.as.text.n};
+}
+
+/* Reads the value of an unknown key, and appends the whole entry, which begins at offset `start`,
+ * to header.unknown. An option from a newer version thus survives if the header is rewritten. */
+static void read_unknown(header_reader *in, size_t start)
+{
+    const jobq_token first = next_token(in);
+
+    if (!in->unknown)
+        in->unknown = allocate(in, in->map.n - start);
+    if (!in->unknown || jobq__reader_copy(&in->reader, &first, NULL) < 0)
+        return; /* the reader repeats its error for the next token */
+    memcpy(in->unknown + in->header.unknown.n, (const char *)in->map.p + start,
+           in->reader.at - start);
+    in->header.unknown = (jobq_slice){in->unknown, in->header.unknown.n + in->reader.at - start};
+    in->header.unknown_count++;
+}
+
+/* Reads a key and returns its field, or FIELD_COUNT if it is unknown. */
+static header_field read_key(header_reader *in)
+{
+    const jobq_token t = next_token(in);
+    const char *letter = t.kind == JOBQ_STR && t.as.text.n == 1
+                             ? memchr(field_keys, *t.as.text.p, FIELD_COUNT)
+                             : NULL;
+
+    return letter ? (header_field)(letter - field_keys) : FIELD_COUNT;
+}
+
+/* The case of read_entry for a plain option. */
+#define READ_INTEGER(key, option, member)                                                 \
+    case FIELD_##option:                                                                  \
+        h->has_##option = true;                                                           \
+        h->member = read_number(in, "\"" key "\" (" #option ") must be an integer >= 0"); \
+        break;
+#define READ_STRING(key, option)                                                   \
+    case FIELD_##option:                                                           \
+        h->option = copy_string(in, "\"" key "\" (" #option ") must be a string"); \
+        break;
+
+static void read_entry(header_reader *in)
+{
+    const size_t start = in->reader.at;
+    const header_field f = read_key(in);
+    jobq__header *h = &in->header;
+
+    switch (f) {
+        JOBQ__HEADER_INTEGERS(READ_INTEGER)
+        JOBQ__HEADER_STRINGS(READ_STRING)
+    case FIELD_BACKOFF:
+    case FIELD_EXPONENTIAL:
+        read_backoff(in, f == FIELD_EXPONENTIAL);
+        break;
+    case FIELD_RETRY_AT:
+    case FIELD_RETRY_IN:
+        h->has_retry_until = true;
+        h->retry_until_relative = f == FIELD_RETRY_IN;
+        h->retry_until_ms =
+            read_number(in, "\"r\", \"R\" (retry until) must be a number of ms >= 0");
+        break;
+    case FIELD_EXPIRES_AT:
+    case FIELD_EXPIRES_IN:
+        h->has_expires = true;
+        h->expires_relative = f == FIELD_EXPIRES_IN;
+        h->expires_ms = read_number(in, "\"x\", \"X\" (expires) must be a number of ms >= 0");
+        break;
+    case FIELD_DROP:
+        h->drop_expired = read_flag(in, "\"d\" (drop when expired) must be true or false");
+        break;
+    case FIELD_UNTIL_STARTED:
+        h->until_started = read_flag(in, "\"s\" (key until started) must be true or false");
+        break;
+    case FIELD_CONTEXT:
+        read_context(in);
+        break;
+    case FIELD_FLOW:
+        read_flow(in);
+        break;
+    case FIELD_EXTRA_TRIES:
+        h->extra_tries = read_number(in, "\"a\" (extra tries) must be an integer >= 0");
+        break;
+    case FIELD_ARGUMENTS:
+        read_arguments(in);
+        break;
+    default:
+        read_unknown(in, start);
+    }
+}
+
+static int read_map(header_reader *in)
+{
+    size_t left;
+
+    jobq_reader_open(&in->reader, JOBQ_FORMAT_MSGPACK, in->map.p, in->map.n);
+    left = read_count(in, JOBQ_MAP, 0, SIZE_MAX, "its options are not a map");
+    for (; left > 0 && in->code == 0; left--)
+        read_entry(in);
+    next_token(in); /* rejects trailing bytes */
+    return in->code;
+}
+
+/* Reads the version and format. Returns 1 if a map follows, 0 if not, or an error code. */
+static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
+{
+    unsigned format = n > 1 ? p[1] : 'm';
+
+    if (n > 1 && (format == 'm' || format == 'j'))
+        h_out->format = format == 'j' ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
+    if (p[0] > JOBQ__HEADER_VERSION)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "job header has protocol version %u, this library reads up to %d",
+                               p[0], JOBQ__HEADER_VERSION);
+    if (p[0] < JOBQ__HEADER_VERSION)
+        return malformed("its first byte, the protocol version, is 0");
+    if (n < PREFIX_SIZE)
+        return malformed("its second byte, the body's format, is missing");
+    if (format != 'm' && format != 'j')
+        return malformed("its second byte, the body's format, is neither 'm' nor 'j'");
+    return n > PREFIX_SIZE;
+}
+
+int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
+{
+    const char *p = bytes.p;
+    header_reader in;
+    int rc;
+
+    if (bytes.n == 0) {
+        *h_out = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
+        return 0;
+    }
+    in.header = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
+    rc = read_prefix(bytes.p, bytes.n, &in.header);
+    if (bytes.n > 1)
+        h_out->format = in.header.format; /* even on failure, so that the body can be decoded */
+    if (rc > 0) {
+        in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
+        in.arena = arena;
+        in.unknown = NULL;
+        in.code = 0;
+        jobq__reader_init(&in.reader);
+        rc = read_map(&in);
+        jobq__reader_fini(&in.reader);
+    }
+    if (rc == 0)
+        *h_out = in.header;
+    return rc;
+}
+
+bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
+                          const char **value, size_t *value_n)
+{
+    if (i >= h->context_count)
+        return false;
+    *key = h->context[i].key.p;
+    *key_n = h->context[i].key.n;
+    *value = h->context[i].value.p;
+    *value_n = h->context[i].value.n;
+    return true;
+}
