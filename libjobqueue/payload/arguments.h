@@ -24,7 +24,14 @@ enum {
     JOBQ__ARGUMENTS_MAX = 32        /* the most arguments, or elements of a list, to show */
 };
 
-/* ---- selecting jobs by an argument ----------------------------------------------------------- */
+/* Whether the payload consists of "$arguments" and a framework's envelope. */
+bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
+
+/* Advances an iterator (entries.h) to the next entry that is an argument, or returns false. */
+struct jobq__entry_iterator;
+bool jobq__arguments_next(struct jobq__entry_iterator *entries);
+
+/* ---- selecting jobs by an argument (argument_selector.c) ------------------------------------- */
 
 /* Checks that a selector has the form "NAME=VALUE", such as "order=42". Returns 0 or
  * JOBQ_EINVAL. */
@@ -51,7 +58,7 @@ bool jobq__arguments_need_payload(jobq_slice map, const char *selector);
 typedef int (*jobq__argument_visitor)(void *context, jobq_slice name, jobq_slice value);
 int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context);
 
-/* ---- hiding sensitive values ----------------------------------------------------------------- */
+/* ---- hiding sensitive values (sensitive.c) --------------------------------------------------- */
 
 /* Appends the payload as MessagePack, with the string "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out);
@@ -61,33 +68,5 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
 typedef bool (*jobq__string_visitor)(void *context, jobq_slice string);
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context);
-
-/* ---- splitting a payload, so that an operator can edit it ------------------------------------ */
-
-/* A top-level entry of a payload. The slices are MessagePack. */
-typedef struct {
-    const char *name;      /* the key as text, or "0", "1" and so on in a list */
-    jobq_slice key, value; /* the key is empty unless the payload is a map */
-    jobq_slice new_value;  /* its pointer is NULL until payload/edit.c sets a replacement */
-    bool is_hidden;        /* it is sensitive, or contains a secret */
-} jobq__entry;
-
-typedef struct {
-    jobq_slice start; /* the bytes before the first entry, which open the map or list */
-    jobq__entry *items;
-    size_t count;
-} jobq__entries;
-
-/* Copies all top-level entries into the arena. Returns 0 or JOBQ_ENOMEM. */
-int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
-                        jobq__entries *out);
-
-/* ---- recognizing special forms --------------------------------------------------------------- */
-
-/* Whether the payload consists of "$arguments" and a framework's envelope. */
-bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
-/* Whether a map key begins with "$py:". Python uses such keys to preserve the type of an argument
- * that has no type annotation, as in {"$py:uuid": "..."}. */
-bool jobq__is_python_tag(const jobq_token *key);
 
 #endif

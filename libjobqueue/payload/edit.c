@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes the arguments in a payload, for an operator who retries a job with corrected values. The
- * payload is split into its top-level entries, some get a new value, and they are joined again. The
- * others keep their encoded bytes, and therefore their exact type.
+ * Changes the arguments in a payload, for an operator who retries a job with corrected values:
  *
- * The payload of a framework adapter (an envelope) has a copy of the arguments in its first entry,
- * "$arguments", next to the framework's own serialized job. Only the adapter can change that, so
- * the new values are also recorded in the entry "$edits", for it to apply.
+ * 1. jobq__editor_open splits the payload into its top-level entries.
+ * 2. jobq__editor_assign or jobq__editor_apply_json gives some of them a new value.
+ * 3. jobq__editor_finish joins them again. The others keep their bytes, and thus their exact type.
+ *
+ * A framework's adapter wraps its serialized job in an "envelope", which begins with a copy of the
+ * arguments. Only the adapter can change the serialized job, so an edit such as order=43 is also
+ * recorded for it to apply:
+ *
+ *     {"$arguments": {"order": 43}, "$edits": {"order": 43}, ...the serialized job...}
  *
  * An entry is hidden, and cannot be edited, if it was pushed as `sensitive` or contains an
  * encrypted value. In the error messages, "it" is the job, which the caller names.
@@ -15,10 +19,9 @@
 
 #include <string.h>
 
-#include "payload/json_text.h"
+#include "payload/edit_value.h"
 #include "payload/reader.h"
 #include "util/error.h"
-#include "util/str.h"
 
 #define EDITS_KEY "$edits"
 
@@ -26,8 +29,6 @@ enum { MAX_JSON_EDIT_BYTES = 4096, MSGPACK_STR32 = 0xdb, MSGPACK_MAP32 = 0xdf };
 enum { ARGUMENTS_ENTRY = 0 }; /* the index of "$arguments" in an envelope */
 
 static const jobq__header msgpack_header = {.format = JOBQ_FORMAT_MSGPACK};
-
-/* ---- entries --------------------------------------------------------------------------------- */
 
 static jobq__entry *find_entry(const jobq__entries *entries, const char *name)
 {
@@ -53,17 +54,25 @@ static bool is_changed(const jobq__entry *entry)
                                   memcmp(entry->new_value.p, entry->value.p, entry->value.n) != 0);
 }
 
-/* Whether the argument is offered for editing as JSON. An adapter truncates long values in its copy
- * of the arguments, and editing one of those would lose the rest of it. */
+/* Whether the value has a string, list or map so long that an adapter may have truncated it. */
+static bool may_be_truncated(jobq_slice value)
+{
+    jobq_token token;
+
+    while (jobq__msgpack_take(&value, &token)) {
+        if (token.kind == JOBQ_STR && token.as.text.n > JOBQ__ARGUMENT_MAX_BYTES)
+            return true;
+        if (jobq__token_children(&token) >= JOBQ__ARGUMENTS_MAX)
+            return true;
+    }
+    return false;
+}
+
+/* Whether the argument is offered for editing as JSON. */
 static bool is_editable_as_json(const jobq__editor *editor, const jobq__entry *entry)
 {
-    jobq_slice rest = entry->value;
-    jobq_token t;
-
-    while (has_envelope(editor) && jobq__msgpack_take(&rest, &t))
-        if (t.kind == JOBQ_STR ? t.as.text.n > JOBQ__ARGUMENT_MAX_BYTES
-                               : jobq__token_children(&t) >= JOBQ__ARGUMENTS_MAX)
-            return false;
+    if (has_envelope(editor) && may_be_truncated(entry->value))
+        return false; /* saving the truncated copy would lose the rest of the value */
     return !entry->is_hidden && entry->value.n <= MAX_JSON_EDIT_BYTES;
 }
 
@@ -130,7 +139,49 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
     return rc < 0 ? rc : jobq__error_set(JOBQ_EUNSUPPORTED, "it has no visible arguments");
 }
 
-/* ---- encoding -------------------------------------------------------------------------------- */
+/* Applies "NAME=VALUE", which keeps the argument's type, or "NAME:=JSON", which may change it. */
+int jobq__editor_assign(jobq__editor *editor, const char *assignment)
+{
+    const size_t equals_at = strcspn(assignment, "=");
+    const bool is_json = equals_at > 0 && assignment[equals_at - 1] == ':';
+    const char *name = jobq__arena_copy(editor->arena, assignment, equals_at - is_json);
+    jobq__entry *entry;
+
+    if (!name)
+        return jobq__error_nomem();
+    if (!assignment[equals_at])
+        return jobq__error_set(JOBQ_EINVAL, "expected NAME=VALUE, got \"%.128s\"", assignment);
+    entry = require_visible_argument(editor, name);
+    return entry ? jobq__edit_set_value(editor->arena, entry, assignment + equals_at + 1, is_json)
+                 : jobq__error_code();
+}
+
+int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
+{
+    const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
+    jobq__entries given;
+    int rc = jobq__edit_check_json("arguments", json.p, json.n);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__payload_split(&json_header, json, editor->arena, &given);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < given.count; i++) {
+        jobq__entry *entry = require_visible_argument(editor, given.items[i].name);
+
+        if (!entry)
+            return jobq__error_code();
+        entry->new_value = given.items[i].value;
+    }
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_editable_as_json(editor, &editor->arguments.items[i]) &&
+            !editor->arguments.items[i].new_value.p)
+            return jobq__error_set(JOBQ_EINVAL,
+                                   "\"%s\" is missing; an argument can be null, but not removed",
+                                   editor->arguments.items[i].name);
+    return 0;
+}
 
 static void add_type_and_length(jobq__buf *out, int type, size_t n)
 {
@@ -226,143 +277,4 @@ int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *
     editor->envelope.items[ARGUMENTS_ENTRY].new_value = *body_out;
     rc = update_edits(editor);
     return rc < 0 ? rc : join_entries(editor, &editor->envelope, body_out);
-}
-
-/* ---- new values ------------------------------------------------------------------------------ */
-
-/* Parses `text` as a value of this kind and writes it. Returns false if it is not such a value.
- * JOBQ_NIL has no type to keep, so it accepts any JSON, and other text as a string. */
-static bool write_as_kind(jobq_writer *writer, jobq_kind kind, const char *text)
-{
-    const size_t n = strlen(text);
-    const bool is_json = jobq_payload_check(JOBQ_FORMAT_JSON, text, n) == 0;
-    jobq_timestamp time;
-    double number;
-    bool looks_like_kind = true;
-
-    if (kind == JOBQ_STR || (kind == JOBQ_NIL && !is_json))
-        return jobq_writer_str(writer, text, n) == 0;
-    switch (kind) {
-    case JOBQ_BYTES:
-        return jobq_writer_bytes(writer, text, n) == 0;
-    case JOBQ_TIME:
-        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(writer, &time) == 0;
-    case JOBQ_DOUBLE:
-        return jobq__str_double(text, n, &number) && jobq_writer_double(writer, number) == 0;
-    case JOBQ_BOOL:
-        looks_like_kind = text[0] == 't' || text[0] == 'f';
-        break;
-    case JOBQ_LIST:
-    case JOBQ_MAP: /* either is accepted, because PHP's empty array can stand for both */
-        looks_like_kind = text[0] == '[' || text[0] == '{';
-        break;
-    default: /* nil or an integer */
-        looks_like_kind = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
-    }
-    return looks_like_kind && jobq_payload_from_json(writer, text, n) == 0;
-}
-
-/* Writes `text` with the type of the entry's current value. A wrapper that notes a Python type,
- * such as {"$py:uuid": ...}, is kept. */
-static int write_with_same_type(jobq_writer *writer, const jobq__entry *entry, const char *text)
-{
-    static const char *const kinds[] = {
-        [JOBQ_NIL] = "UTF-8",         [JOBQ_BOOL] = "true or false",
-        [JOBQ_INT] = "an integer",    [JOBQ_UINT] = "an integer",
-        [JOBQ_DOUBLE] = "a number",   [JOBQ_STR] = "UTF-8",
-        [JOBQ_BYTES] = "bytes",       [JOBQ_LIST] = "a JSON array",
-        [JOBQ_MAP] = "a JSON object", [JOBQ_TIME] = "a time such as 2026-11-30T10:00:00Z"};
-    jobq_slice rest = entry->value;
-    jobq_token old = {0}, tag;
-
-    jobq__msgpack_take(&rest, &old);
-    if (old.kind == JOBQ_MAP && old.as.count == 1 && jobq__msgpack_take(&rest, &tag) &&
-        jobq__is_python_tag(&tag)) {
-        jobq_writer_map(writer, 1);
-        jobq_writer_str(writer, tag.as.text.p, tag.as.text.n);
-        jobq__msgpack_take(&rest, &old);
-    }
-    if (write_as_kind(writer, old.kind, text))
-        return 0;
-    return jobq__error_set(JOBQ_EINVAL,
-                           "\"%s\" must be %s, got \"%.128s\"; use %s:=JSON to change its type",
-                           entry->name, kinds[old.kind], text, entry->name);
-}
-
-static int check_json(const char *name, const char *json, size_t n)
-{
-    struct jobq_error cause;
-    const int rc = jobq_payload_check(JOBQ_FORMAT_JSON, json, n);
-
-    if (rc != JOBQ_EPAYLOAD)
-        return rc;
-    jobq__error_save(&cause);
-    return jobq__error_set(JOBQ_EINVAL, "\"%s\" must be JSON: %s", name, cause.message);
-}
-
-static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text, bool is_json)
-{
-    jobq_writer *writer = jobq_writer_new(SIZE_MAX);
-    jobq_slice value = {0};
-    int rc;
-
-    if (!writer)
-        return jobq__error_nomem();
-    if (!is_json)
-        rc = write_with_same_type(writer, entry, text);
-    else if ((rc = check_json(entry->name, text, strlen(text))) == 0)
-        rc = jobq_payload_from_json(writer, text, strlen(text));
-    if (rc >= 0)
-        rc = jobq_writer_finish(writer, &value.p, &value.n);
-    if (rc == 0) {
-        entry->new_value = jobq__arena_slice(editor->arena, value.p, value.n);
-        if (!entry->new_value.p)
-            rc = jobq__error_nomem();
-    }
-    jobq_writer_free(writer);
-    return rc;
-}
-
-/* Applies "NAME=VALUE", which keeps the argument's type, or "NAME:=JSON", which may change it. */
-int jobq__editor_assign(jobq__editor *editor, const char *assignment)
-{
-    const size_t equals_at = strcspn(assignment, "=");
-    const bool is_json = equals_at > 0 && assignment[equals_at - 1] == ':';
-    const char *name = jobq__arena_copy(editor->arena, assignment, equals_at - is_json);
-    jobq__entry *entry;
-
-    if (!name)
-        return jobq__error_nomem();
-    if (!assignment[equals_at])
-        return jobq__error_set(JOBQ_EINVAL, "expected NAME=VALUE, got \"%.128s\"", assignment);
-    entry = require_visible_argument(editor, name);
-    return entry ? set_value(editor, entry, assignment + equals_at + 1, is_json)
-                 : jobq__error_code();
-}
-
-int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
-{
-    const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
-    jobq__entries given;
-    int rc = check_json("arguments", json.p, json.n);
-
-    if (rc < 0)
-        return rc;
-    rc = jobq__payload_split(&json_header, json, editor->arena, &given);
-    if (rc < 0)
-        return rc;
-    for (size_t i = 0; i < given.count; i++) {
-        jobq__entry *entry = require_visible_argument(editor, given.items[i].name);
-
-        if (!entry)
-            return jobq__error_code();
-        entry->new_value = given.items[i].value;
-    }
-    for (size_t i = 0; i < editor->arguments.count; i++)
-        if (is_editable_as_json(editor, &editor->arguments.items[i]) &&
-            !editor->arguments.items[i].new_value.p)
-            return jobq__error_set(JOBQ_EINVAL,
-                                   "\"%s\" is missing; an argument can be null, but not removed",
-                                   editor->arguments.items[i].name);
-    return 0;
 }

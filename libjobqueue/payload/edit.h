@@ -9,6 +9,7 @@
 #define JOBQ_PAYLOAD_EDIT_H
 
 #include "payload/arguments.h"
+#include "payload/split.h"
 
 typedef struct {
     jobq__arena *arena; /* owns everything */

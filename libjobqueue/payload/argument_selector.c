@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tests a job's arguments against a selector of the form NAME=VALUE. Users give one to list, pause
+ * or limit only certain jobs. The functions are declared in arguments.h.
+ *
+ * The selector is text, and is compared according to the argument's type. "order=42" matches the
+ * payloads {"order": 42}, {"order": "42"} and {"order": [41, 42]}.
+ */
+#include <string.h>
+
+#include "payload/arguments.h"
+#include "payload/entries.h"
+#include "payload/json_text.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* An empty value is rejected, because it usually comes from a variable that was not set. */
+int jobq__check_argument_selector(const char *selector)
+{
+    const size_t n = strlen(selector), name_n = strcspn(selector, "=");
+    const size_t value_n = name_n < n ? n - name_n - 1 : 0;
+    char printable[160];
+
+    if (name_n > 0 && name_n <= JOBQ__ARGUMENT_MAX_BYTES && value_n > 0 &&
+        value_n <= JOBQ__ARGUMENT_MAX_BYTES && jobq__utf8_valid(selector, n))
+        return 0;
+    jobq__str_one_line(printable, sizeof(printable), selector, n);
+    return jobq__error_invalid(
+        "arg", "arg must be NAME=VALUE, each 1 to %d bytes of UTF-8, as in customer=42; got \"%s\"",
+        JOBQ__ARGUMENT_MAX_BYTES, printable);
+}
+
+static bool is_word(jobq_slice text, const char *word)
+{
+    return jobq__text_is(text, word, strlen(word));
+}
+
+static bool time_matches(const jobq_timestamp *time, jobq_slice text)
+{
+    jobq__buf formatted = {0};
+    bool matches;
+
+    jobq__rfc3339_add(&formatted, time);
+    matches = is_word(text, jobq__buf_text(&formatted));
+    jobq__buf_free(&formatted);
+    return matches;
+}
+
+static bool scalar_matches(const jobq_token *token, jobq_slice text)
+{
+    char digits[JOBQ__INTEGER_TEXT_SIZE];
+    double number;
+
+    switch (token->kind) {
+    case JOBQ_NIL:
+        return is_word(text, "null");
+    case JOBQ_BOOL:
+        return is_word(text, token->as.boolean ? "true" : "false");
+    case JOBQ_INT:
+    case JOBQ_UINT:
+        return jobq__text_is(jobq__token_format_integer(token, digits), text.p, text.n);
+    case JOBQ_DOUBLE:
+        return jobq__str_double(text.p, text.n, &number) && number == token->as.number;
+    case JOBQ_TIME:
+        return time_matches(&token->as.time, text);
+    default:
+        return jobq__text_is(text, token->as.text.p, token->as.text.n);
+    }
+}
+
+static bool value_matches(const jobq__value *v, jobq_slice text)
+{
+    jobq__value element;
+
+    if (v->token.kind != JOBQ_LIST)
+        return scalar_matches(&v->token, text);
+    for (jobq_slice elements = jobq__value_contents(v);
+         jobq__value_take_unwrapped(&elements, &element);)
+        if (scalar_matches(&element.token, text))
+            return true;
+    return false;
+}
+
+int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
+                          bool *matches_out)
+{
+    const char *name = selector.p, *equals_sign = memchr(name, '=', selector.n);
+    const size_t name_n = equals_sign ? (size_t)(equals_sign - name) : 0;
+    jobq__entry_iterator entries;
+
+    *matches_out = false;
+    jobq__entries_open(&entries, header, body);
+    jobq__entries_enter_adapter_arguments(&entries);
+    while (equals_sign && jobq__arguments_next(&entries))
+        if (jobq__text_is(entries.name, name, name_n)) {
+            *matches_out = value_matches(&entries.value,
+                                         (jobq_slice){equals_sign + 1, selector.n - name_n - 1});
+            break;
+        }
+    jobq__entries_close(&entries);
+    return entries.is_out_of_memory ? JOBQ_ENOMEM : 0;
+}
+
+/* `map` is the shortened copy of a job's arguments that listings use. It cannot rule out a match if
+ * the argument is a list that was cut, or if the argument is missing and the map is full. */
+bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
+{
+    jobq__entry_iterator entries = {0};
+
+    jobq__entries_begin(&entries, map);
+    while (jobq__arguments_next(&entries))
+        if (jobq__text_is(entries.name, selector, strcspn(selector, "=")))
+            return entries.value.token.kind == JOBQ_LIST &&
+                   entries.value.token.as.count > JOBQ__ARGUMENTS_MAX;
+    return entries.count >= JOBQ__ARGUMENTS_MAX;
+}

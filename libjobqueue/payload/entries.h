@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Iterates over the top-level entries of a job's payload. {"order": 42} has an entry named "order",
+ * and ["a", 7] has entries named "0" and "1". A damaged payload is read up to the first error.
+ *
+ *     jobq__entries_open(&entries, header, body);
+ *     while (jobq__entries_next(&entries))
+ *         use(entries.name, entries.value);
+ *     jobq__entries_close(&entries);
+ *
+ * `body` is the encoded payload, and `header` has its format and the job's push options. The
+ * functions are inline because a worker uses them for every job that it completes.
+ */
+#ifndef JOBQ_PAYLOAD_ENTRIES_H
+#define JOBQ_PAYLOAD_ENTRIES_H
+
+#include <string.h>
+
+#include "payload/header.h"
+#include "payload/value.h"
+
+#define JOBQ__ARGUMENTS_KEY "$arguments"
+
+typedef struct jobq__entry_iterator {
+    jobq_slice rest; /* the unread MessagePack */
+    size_t count, position;
+    bool has_keys;
+    const char *sensitive;  /* the names to hide, separated by commas, or NULL */
+    jobq_writer *converted; /* holds the MessagePack of a JSON body */
+    bool is_out_of_memory;
+    /* The current entry: */
+    jobq_slice name;
+    jobq__value value;
+    char digits[JOBQ__INTEGER_TEXT_SIZE]; /* holds a name that is a number */
+} jobq__entry_iterator;
+
+/* Converts a JSON body to MessagePack, which the iterator owns. Returns an empty slice on
+ * failure. */
+static inline jobq_slice jobq__entries_convert_json(jobq__entry_iterator *entries, jobq_slice json)
+{
+    jobq_slice msgpack = {0};
+    int rc = JOBQ_ENOMEM;
+
+    entries->converted = jobq_writer_new(SIZE_MAX);
+    if (entries->converted)
+        rc = jobq_payload_from_json(entries->converted, json.p, json.n);
+    if (rc == 0)
+        rc = jobq_writer_finish(entries->converted, &msgpack.p, &msgpack.n);
+    entries->is_out_of_memory = rc == JOBQ_ENOMEM;
+    return msgpack;
+}
+
+/* Points the iterator at the entries of an encoded map or list. A scalar counts as a list with one
+ * element, and nil as an empty list. */
+static inline void jobq__entries_begin(jobq__entry_iterator *entries, jobq_slice encoded)
+{
+    jobq_token root;
+
+    entries->rest = encoded;
+    entries->count = 0;
+    if (!jobq__msgpack_take(&entries->rest, &root) || root.kind == JOBQ_NIL)
+        return;
+    entries->has_keys = root.kind == JOBQ_MAP;
+    if (root.kind == JOBQ_MAP || root.kind == JOBQ_LIST) {
+        entries->count = root.as.count;
+    } else {
+        entries->rest = encoded;
+        entries->count = 1;
+    }
+}
+
+/* Initializes the iterator, and returns the MessagePack that it reads, which is valid until
+ * jobq__entries_close.
+ *
+ * A job listing does not fetch large bodies, and passes an empty `body` for them. The header of
+ * such a job has a map of its arguments (arguments.h), which the iterator reads instead. */
+static inline jobq_slice jobq__entries_open(jobq__entry_iterator *entries,
+                                            const jobq__header *header, jobq_slice body)
+{
+    jobq_slice msgpack = body;
+
+    /* The current entry is left for jobq__entries_next to set. */
+    memset(entries, 0, offsetof(jobq__entry_iterator, name));
+    entries->sensitive = header->sensitive.p;
+    if (body.n == 0) {
+        msgpack = header->arguments;
+        entries->sensitive = NULL; /* that map has no sensitive entries */
+    } else if (header->format == JOBQ_FORMAT_JSON) {
+        msgpack = jobq__entries_convert_json(entries, body);
+    }
+    jobq__entries_begin(entries, msgpack);
+    return msgpack;
+}
+
+static inline void jobq__entries_close(jobq__entry_iterator *entries)
+{
+    if (entries->converted)
+        jobq_writer_free(entries->converted);
+}
+
+/* Whether the push option `sensitive` lists the name, so that its value must not be shown. */
+static inline bool jobq__entries_is_sensitive(const jobq__entry_iterator *entries, jobq_slice name)
+{
+    size_t n;
+
+    for (const char *key = entries->sensitive; key && *key; key += n + (key[n] == ',')) {
+        n = strcspn(key, ",");
+        if (jobq__text_is(name, key, n))
+            return true;
+    }
+    return false;
+}
+
+/* A framework's adapter pushes {"$arguments": {"order": 42}, ...}, because the library cannot read
+ * the framework's own serialized job. For such a payload, this switches a new iterator to the inner
+ * entries and returns true. If "$arguments" itself is sensitive, the iterator becomes empty. */
+static inline bool jobq__entries_enter_adapter_arguments(jobq__entry_iterator *entries)
+{
+    const jobq_slice name = {JOBQ__ARGUMENTS_KEY, strlen(JOBQ__ARGUMENTS_KEY)};
+    jobq_slice rest = entries->rest;
+    jobq_token key;
+
+    if (!entries->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
+        !jobq__text_is(name, key.as.text.p, key.as.text.n))
+        return false;
+    if (jobq__entries_is_sensitive(entries, name))
+        rest = (jobq_slice){0};
+    jobq__entries_begin(entries, rest);
+    entries->sensitive = NULL; /* the option applies only to top-level keys */
+    return true;
+}
+
+/* Advances to the next entry, or returns false. The name of a list's element is its index. */
+static inline bool jobq__entries_next(jobq__entry_iterator *entries)
+{
+    jobq_token key;
+
+    if (entries->position == entries->count)
+        return false;
+    if (!entries->has_keys)
+        key = (jobq_token){.kind = JOBQ_UINT, .as.unsigned_integer = entries->position};
+    else if (!jobq__msgpack_take(&entries->rest, &key))
+        return false;
+    if (key.kind == JOBQ_STR)
+        entries->name = (jobq_slice){key.as.text.p, key.as.text.n};
+    else if (key.kind == JOBQ_INT || key.kind == JOBQ_UINT)
+        entries->name = jobq__token_format_integer(&key, entries->digits);
+    else
+        return false;
+    entries->position++;
+    return jobq__value_take(&entries->rest, &entries->value);
+}
+
+/* Returns the encoded key of the current entry, which is empty in a list. `before` is what
+ * entries->rest was before jobq__entries_next: the key, the value and the new rest. */
+static inline jobq_slice jobq__entries_encoded_key(const jobq__entry_iterator *entries,
+                                                   jobq_slice before)
+{
+    return (jobq_slice){before.p, before.n - entries->value.encoded.n - entries->rest.n};
+}
+
+#endif
