@@ -12,8 +12,9 @@
 
 extern const jobq__route jobq__api_bulk_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
-    jobq__api_name_routes[], jobq__api_queue_routes[], jobq__api_schedule_routes[],
-    jobq__api_status_routes[], jobq__api_step_routes[];
+    jobq__api_job_action_routes[], jobq__api_job_list_routes[], jobq__api_name_routes[],
+    jobq__api_queue_routes[], jobq__api_schedule_routes[], jobq__api_status_routes[],
+    jobq__api_step_routes[];
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */

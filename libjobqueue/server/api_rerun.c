@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The HTTP handlers that rerun a finished job as a new job, or retry a job with edited arguments.
- * api_jobs.c has their routes. New arguments are sent in the body:
+ * api_job_actions.c has their routes. New arguments are sent in the body:
  *
  *     {"arguments": "{\"user\": 42}"}
  */
