@@ -17,6 +17,7 @@
 #include "server/api.h"
 #include "server/sampler.h"
 #include "server/scan.h"
+#include "server/served.h"
 
 /* Does the two things that need the server's cache of counts and workers (sampler.h), under one
  * lock. It writes `served`, which says whether a worker takes jobs from the queue. If the queue is

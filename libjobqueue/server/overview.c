@@ -12,10 +12,10 @@
 
 #include "server/api.h"
 #include "server/background.h"
+#include "server/chart.h"
 #include "server/sampler.h"
+#include "server/served.h"
 #include "util/str.h"
-
-enum { MAX_POINTS = 120 };
 
 /* Returns the locked snapshot. If the store is down, fails the request and returns NULL. */
 static const jobq__snapshot *lock_snapshot(jobq__request *request)
@@ -40,76 +40,9 @@ static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
 
 /* ---- the overview ---------------------------------------------------------------------------- */
 
-/* The time axis: `points` intervals of `step` minutes. */
-typedef struct {
-    int64_t first_minute, current_minute, step, points;
-} time_axis;
-
-/* Divides the last `minutes` into at most MAX_POINTS intervals. They start at multiples of the
- * step, so that past points do not change between requests. */
-static time_axis choose_axis(int64_t minutes)
-{
-    time_axis axis = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
-                      .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
-
-    axis.points = minutes / axis.step;
-    axis.first_minute = (axis.current_minute / axis.step - axis.points + 1) * axis.step;
-    return axis;
-}
-
-/* Estimates a percentile (`fraction` is 0.95 for p95) of a histogram whose bucket i counts the
- * durations from 2^(i-1) to 2^i ms. It interpolates within a bucket, as Prometheus does. Returns -1
- * for an empty histogram. */
-static double estimate_percentile_ms(const int64_t *buckets, double fraction)
-{
-    double rank = 0, lower_ms = 0, upper_ms = 1;
-
-    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
-        rank += (double)buckets[i] * fraction;
-    if (rank <= 0)
-        return -1;
-
-    for (size_t i = 0; i + 1 < JOBQ_RUN_BUCKETS; i++) {
-        if (rank <= (double)buckets[i])
-            return lower_ms + (upper_ms - lower_ms) * rank / (double)buckets[i];
-        rank -= (double)buckets[i];
-        lower_ms = upper_ms;
-        upper_ms *= 2;
-    }
-    return lower_ms; /* the last bucket has no upper bound */
-}
-
-static void write_percentile(jobq__json *json, const char *key, const int64_t *buckets,
-                             double fraction)
-{
-    const double ms = estimate_percentile_ms(buckets, fraction);
-
-    /* The histogram does not resolve less than a millisecond, so this rounds up. */
-    jobq__json_seconds(json, key, ms < 0 ? -1 : (int64_t)(ms + 0.999));
-}
-
-static void write_activity(jobq__json *json, const jobq_metrics *metrics)
-{
-    jobq__json_int(json, "done", metrics->counts[JOBQ_METRIC_DONE]);
-    jobq__json_int(json, "failed", metrics->counts[JOBQ_METRIC_FAILED]);
-    write_percentile(json, "wait_p50", metrics->waits, 0.50);
-    write_percentile(json, "wait_p95", metrics->waits, 0.95);
-    write_percentile(json, "wait_p99", metrics->waits, 0.99);
-    write_percentile(json, "run_p50", metrics->runs, 0.50);
-    write_percentile(json, "run_p95", metrics->runs, 0.95);
-    write_percentile(json, "run_p99", metrics->runs, 0.99);
-}
-
-/* The data behind a series: per-minute metrics in any order, and the backlog of each minute. */
-typedef struct {
-    const jobq_metrics *metrics;
-    size_t count;
-    const jobq__backlogs *backlogs;
-} series_source;
-
 /* Reads the past backlogs of the queue `name`, or of all queues if that is NULL. The latter is
  * slow, so its result is cached until the next minute. */
-static int read_backlogs(jobq__request *request, const char *name, time_axis axis,
+static int read_backlogs(jobq__request *request, const char *name, jobq__chart_axis axis,
                          jobq__backlogs *out)
 {
     jobq__backlogs *cached = &request->server->backlogs;
@@ -130,102 +63,8 @@ static int read_backlogs(jobq__request *request, const char *name, time_axis axi
     return rc;
 }
 
-/* Returns the last backlog that workers recorded in an interval, or -1 if they recorded nothing. */
-static int64_t last_recorded_backlog(const jobq__backlogs *backlogs, int64_t first_minute,
-                                     int64_t last_minute)
-{
-    for (int64_t minute = last_minute; minute >= first_minute; minute--) {
-        const int64_t backlog = backlogs->values[minute - backlogs->first_minute];
-
-        if (backlog >= 0)
-            return backlog;
-    }
-    return -1;
-}
-
-/* Writes the chart's point for an interval, and adds its metrics to `total`. A negative `backlog`
- * is unknown. */
-static void write_point(jobq__json *json, const series_source *source, int64_t first_minute,
-                        int64_t last_minute, int64_t backlog, jobq_metrics *total)
-{
-    const int64_t from_ms = first_minute * JOBQ__MINUTE_MS, to_ms = last_minute * JOBQ__MINUTE_MS;
-    jobq_metrics sum = {0};
-
-    for (size_t i = 0; i < source->count; i++)
-        if (source->metrics[i].at_ms >= from_ms && source->metrics[i].at_ms <= to_ms)
-            jobq__metrics_sum(&sum, &source->metrics[i]);
-    jobq__metrics_sum(total, &sum);
-
-    jobq__json_open(json, NULL, '{');
-    jobq__json_time(json, "at", from_ms);
-    if (backlog < 0)
-        jobq__json_null(json, "backlog");
-    else
-        jobq__json_int(json, "backlog", backlog);
-    write_activity(json, &sum);
-    jobq__json_close(json, '}');
-}
-
-/* Writes all points of the chart, and adds their metrics to `total`. */
-static void write_series(jobq__json *json, const series_source *source, time_axis axis,
-                         int64_t current_backlog, jobq_metrics *total)
-{
-    jobq__json_open(json, "series", '[');
-    for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step) {
-        const int64_t last = first + axis.step - 1;
-        const bool includes_now = last >= axis.current_minute;
-        const int64_t backlog = includes_now && current_backlog >= 0
-                                    ? current_backlog
-                                    : last_recorded_backlog(source->backlogs, first, last);
-
-        write_point(json, source, first, last, backlog, total);
-    }
-    jobq__json_close(json, ']');
-}
-
-/* Whether a job of the queue is running or has recently finished. This reveals workers that do not
- * announce their queues, such as a framework's own worker.
- *
- * If jobs are ready, a worker should have finished one in the last minute. If none are, it may have
- * had nothing to do, for example because of a rate limit, so the last hour counts. */
-static bool has_recent_work(const jobq__queue_sample *queue)
-{
-    const int64_t recent_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS -
-                                  (queue->stats[JOBQ_STAT_READY] ? 1 : JOBQ__HOUR_MINUTES);
-
-    for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
-        if (queue->last_hour[i].minute >= recent_minute &&
-            queue->last_hour[i].done + queue->last_hour[i].failed > 0)
-            return true;
-    return queue->stats[JOBQ_STAT_RESERVED] > 0;
-}
-
-/* Whether jobs have waited for over a minute without any sign of a worker. `jobqueue doctor` uses
- * the same rule. */
-static bool is_unserved(const jobq__queue_sample *queue)
-{
-    return queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > JOBQ__MINUTE_MS && !queue->workers &&
-           !has_recent_work(queue) && !queue->stats[JOBQ_STAT_PAUSED];
-}
-
-/* Writes `served`. Workers normally announce their queues, which gives an exact answer. If no
- * worker has announced this queue, but some worker's queues are unknown, the answer is inferred
- * from the queue's activity. It is null if the activity proves nothing, as for a long-empty
- * queue. */
-void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const char *name)
-{
-    const jobq__queue_sample *queue = jobq__snapshot_find(snapshot, name);
-
-    if (queue && (queue->workers > 0 || !snapshot->has_worker_with_unknown_queues))
-        jobq__json_bool(json, "served", queue->workers > 0);
-    else if (queue && (has_recent_work(queue) || is_unserved(queue)))
-        jobq__json_bool(json, "served", has_recent_work(queue));
-    else
-        jobq__json_null(json, "served");
-}
-
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const series_source *source, time_axis axis)
+                           const jobq__chart_data *source, jobq__chart_axis axis)
 {
     jobq_metrics total = {0};
     int64_t stats[JOBQ_STATS];
@@ -236,10 +75,10 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_seconds(json, "step", axis.step * JOBQ__MINUTE_MS);
     jobq__json_open(json, "unserved", '[');
     for (size_t i = 0; i < snapshot->count; i++)
-        if (is_unserved(snapshot->queues[i]))
+        if (jobq__is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
-    write_series(json, source, axis, stats[JOBQ_STAT_BACKLOG], &total);
+    jobq__chart_write_series(json, source, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
     jobq__json_int(json, "queues", queues);
@@ -252,7 +91,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "cancelled", stats[JOBQ_STAT_CANCELLED]);
     jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
     jobq__json_seconds(json, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
-    write_activity(json, &total);
+    jobq__chart_write_activity(json, &total);
     jobq__json_close(json, '}');
 }
 
@@ -283,7 +122,7 @@ static int get_overview(jobq__request *request)
     jobq_metrics *queue_metrics = NULL;
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
-    time_axis axis;
+    jobq__chart_axis axis;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = read_period(request, &minutes);
@@ -293,7 +132,7 @@ static int get_overview(jobq__request *request)
     if (rc == 0 && name)
         rc =
             jobq_queue_metrics(request->queue, name, strlen(name), minutes, &queue_metrics, &count);
-    axis = choose_axis(minutes);
+    axis = jobq__chart_choose_axis(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, axis, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
@@ -303,8 +142,8 @@ static int get_overview(jobq__request *request)
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
-        const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const series_source one = {queue_metrics, count, &backlogs};
+        const jobq__chart_data all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
+        const jobq__chart_data one = {queue_metrics, count, &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one : &all, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));

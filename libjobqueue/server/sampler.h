@@ -51,9 +51,6 @@ void jobq__sampler_unlock(jobq__sampler *sampler);
 /* Returns true if the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
 bool jobq__sampler_is_store_large(jobq__sampler *sampler);
 
-/* Writes `served`: whether a worker takes jobs from the queue, or null if that is unknown. */
-void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const char *name);
-
 /* The routes that are served from the snapshot. */
 extern const jobq__route jobq__overview_routes[], jobq__prometheus_routes[];
 
