@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Updates the snapshot, the server's cached copy of every queue's counts and metrics (snapshot.h),
- * with what sampler.c has read. Nothing here uses the store or takes a lock.
+ * with what snapshot_cache.c has read. Nothing here uses the store or takes a lock.
  *
  * The store keeps metrics by minute, and the latest minutes are read repeatedly while they still
  * grow. Only the increase since the previous read is added to the totals.
@@ -223,4 +223,16 @@ void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *
         if (list[i].at_ms > 0)
             merge_minute(snapshot, queue, &list[i]);
     queue->metrics_read_at_ms = read_at_ms;
+}
+
+bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
+{
+    int64_t stats[JOBQ_STATS];
+
+    if (!snapshot->is_store_up)
+        return false;
+    if (snapshot->count > JOBQ__MANY_QUEUES)
+        return true;
+    jobq__snapshot_totals(snapshot, /* name */ NULL, stats);
+    return stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 }

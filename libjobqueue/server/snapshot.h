@@ -45,7 +45,8 @@ typedef struct {
 typedef struct {
     jobq__queue_sample **queues; /* sorted by name, as by strcmp */
     size_t count;
-    int64_t listed_at_ms; /* when the names were read; 0 = never */
+    bool has_changed_queues; /* some queue has is_changed set */
+    int64_t listed_at_ms;    /* when the names were read; 0 = never */
     int64_t workers;
     int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
     jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
@@ -56,6 +57,7 @@ typedef struct {
     int64_t pass_ms;       /* the duration of that pass */
     int64_t errors;        /* failed reads since the server started */
     bool is_store_up;
+    bool has_timed_out;    /* the last check of the store failed slowly */
     char store_error[512]; /* why the store is down; "" if it is up or not checked yet */
 } jobq__snapshot;          /* zero-initialise */
 
@@ -72,6 +74,8 @@ void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *
 /* Fills JOBQ_STATS values with the sum of the counts and the largest age. Returns the number of
  * queues. If `name` is not NULL, only that queue is included. */
 int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out);
+/* Whether the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
+bool jobq__snapshot_is_large(const jobq__snapshot *snapshot);
 void jobq__snapshot_free(jobq__snapshot *snapshot);
 
 /* Returns false if the queue had no jobs in `state` when it was sampled. A queue with a worker may
