@@ -37,7 +37,7 @@ typedef struct {
     size_t count;
 } jobq__arg_list;
 
-/* The parsed command line. Most members have the name of their option, which options.c describes.
+/* The parsed command line. Most members have the name of their option (see option_table.c).
  * An option that was not given leaves its member zero, unless noted. */
 typedef struct {
     jobq__arg_list args; /* the positional arguments after the command */

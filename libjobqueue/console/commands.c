@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The tables of commands and of their aliases, which drive parsing, help, the manual page and shell
- * completion. commands.h describes the members, and options.c lists the options of each command.
+ * completion. commands.h describes the members, and option_table.c lists each command's options.
  *
  * `scope` selects the library options that a command also accepts, such as those of a push.
  * `if_missing` says what it does if the store is a SQLite file that does not exist; by default it

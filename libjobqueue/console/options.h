@@ -14,7 +14,7 @@ typedef enum {
     JOBQ__SECTION_GLOBAL
 } jobq__option_section;
 
-/* Describes a console option (command line only, defined in options.c) or a library option (defined
+/* Describes a console option (command line only, see option_table.c) or a library option (defined
  * in the table that DSNs and the language bindings also use). */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */

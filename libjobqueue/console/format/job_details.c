@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Prints one job for the command "show", with a labelled line for each field that is set:
+ *
+ *     name       SendInvoice
+ *     queue      mail
+ *     state      dead (timed_out)
+ *
+ * print_details, at the end, lists the fields in order. Internal details appear only with --raw. A
+ * dead job has failed for good, and a reserved job is held by a worker. Steps are the parts of a
+ * handler whose results are stored; steps.c prints them.
+ */
+#include <jobqueue/sys/array.h>
+#include <jobqueue/sys/rerun.h>
+#include <string.h>
+
+#include "api/admin/fields.h"
+#include "console/format/arguments.h"
+#include "console/format/job.h"
+#include "console/format/print.h"
+#include "console/format/status.h"
+#include "console/format/steps.h"
+#include "console/format/table.h"
+#include "console/format/trace.h"
+#include "core/job/info.h"
+#include "payload/json_text.h"
+#include "util/str.h"
+
+static void print_field(const char *label, const char *string)
+{
+    if (*string)
+        printf("%-10s %s\n", label, string);
+}
+
+/* Returns a colon and what a blocked job waits for, or "" for other jobs. A group is a key given
+ * at the push, such as a tenant, to which limits can apply. */
+static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
+{
+    static const struct {
+        const char *cause, *text;
+    } causes[] = {{"group_concurrency", "its group's concurrency limit is reached"},
+                  {"group_rate", "its group's rate limit is reached"},
+                  {"name_concurrency", "its name's concurrency limit is reached"},
+                  {"name_rate", "its name's rate limit is reached"},
+                  {"tag_concurrency", "the concurrency limit of one of its tags is reached"},
+                  {"tag_rate", "the rate limit of one of its tags is reached"},
+                  {"arg_concurrency", "the concurrency limit of one of its arguments is reached"},
+                  {"arg_rate", "the rate limit of one of its arguments is reached"},
+                  {"queue_concurrency", "the queue's concurrency limit is reached"},
+                  {"queue_rate", "the queue's rate limit is reached"},
+                  {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
+                  {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
+                  {"paused", "its name, tag, argument or group is paused"},
+                  {"turn", "waiting for its turn and a free worker"}};
+    const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
+    const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(causes); i++)
+        if (strcmp(cause, causes[i].cause) == 0)
+            return jobq__cli_format(cli, ": %s%s%s", causes[i].text,
+                                    *until ? "; the next job can start at " : "", until);
+    return "";
+}
+
+/* Says how long a reserved job has been running. If no heartbeat reports its start, the worker may
+ * only have fetched it in advance. */
+static const char *describe_run(jobq__cli *cli, const jobq_info *info)
+{
+    jobq_workers *workers = NULL;
+    const int64_t ms =
+        jobq_queue_workers(cli->queue, &workers) < 0 ? -1 : jobq__running_ms(workers, info);
+
+    jobq_workers_free(workers);
+    return ms < 0 ? "running (or prefetched)"
+                  : jobq__cli_format(cli, "running for %s", jobq__cli_duration(cli, ms));
+}
+
+static void print_state(jobq__cli *cli, const jobq_info *info)
+{
+    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON),
+               *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
+    const char *string = jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
+
+    string = jobq__cli_format(cli, "%s%s", string, describe_blockage(cli, info));
+    if (*reason)
+        string = jobq__cli_format(cli, "%s (%s)", string, reason);
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_RESERVED)
+        string = jobq__cli_format(cli, "%s on %s", describe_run(cli, info), worker);
+    if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
+        string = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
+                                  string);
+    if (jobq_info_number(info, JOBQ_INFO_CANCEL))
+        string = jobq__cli_format(cli, "%s, cancellation requested (%s)", string,
+                                  jobq__info_cancel_name(info));
+    print_field("state", string);
+}
+
+/* Prints a line such as "attempt 2 (2 deliveries, 1 failure, ...)". A delivery hands the job to a
+ * worker, and a release puts it back without a failure. A stall is a delivery whose lease expired
+ * before the job was recorded as running. */
+static void print_counters(const jobq_info *info)
+{
+    static const struct {
+        const char *plural, *singular;
+        jobq_info_number_field field;
+    } counters[] = {{"deliveries", "delivery", JOBQ_INFO_DELIVERIES},
+                    {"failures", "failure", JOBQ_INFO_FAILURES},
+                    {"crashes", "crash", JOBQ_INFO_CRASHES},
+                    {"releases", "release", JOBQ_INFO_RELEASES},
+                    {"stalls", "stall", JOBQ_INFO_STALLS}};
+
+    const int64_t state = jobq_info_number(info, JOBQ_INFO_STATE);
+
+    printf("%-10s %lld", state == JOBQ_DEAD || state == JOBQ_DONE ? "attempts" : "attempt",
+           (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT));
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counters); i++) {
+        const long long n = jobq_info_number(info, counters[i].field);
+
+        printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].singular : counters[i].plural);
+    }
+    puts(")");
+}
+
+/* Returns the value to display, or NULL for an option that is internal to a framework's adapter. */
+static const char *describe_option(jobq__cli *cli, const jobq_info *info, const char *key,
+                                   const char *value)
+{
+    const char *name = jobq_info_text(info, JOBQ_INFO_NAME, NULL);
+    const bool is_framework_job = jobq_display_name(name) != name; /* such as "laravel:..." */
+    const bool is_deadline = strcmp(key, "retry_until") == 0 || strcmp(key, "expires") == 0;
+
+    if (strcmp(key, "record_starts_from") == 0) /* tunes how attempts are counted */
+        return NULL;
+    /* "No limit" would be misleading here, because the framework enforces its own limit. */
+    if (is_framework_job && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
+        return NULL;
+    if (is_deadline && *value == '@') /* a Unix time */
+        return jobq__cli_time(cli, (int64_t)jobq__str_to_double(value + 1) * 1000);
+    return value;
+}
+
+/* Prints one item per line. Only the first line of each list has a label. */
+static void print_tags_options_and_context(jobq__cli *cli, const jobq_info *info)
+{
+    const char *key, *value;
+    size_t key_n, value_n;
+
+    for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
+        print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
+    for (size_t i = 0, shown = 0; jobq_info_option(info, i, &key, &value); i++) {
+        if (!cli->parsed.raw)
+            value = describe_option(cli, info, key, value);
+        if (value)
+            print_field(shown++ ? "" : "options",
+                        jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
+    }
+
+    /* Context keys that begin with '$' are internal. */
+    for (size_t i = 0, shown = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
+        if (cli->parsed.raw || key_n == 0 || *key != '$')
+            print_field(shown++ ? "" : "context",
+                        jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
+                                         jobq__cli_sanitize_n(cli, value, value_n)));
+}
+
+/* Converts the payload to JSON, with its sensitive values hidden. */
+static jobq__decoded decode_payload(jobq__cli *cli, const jobq_info *info)
+{
+    jobq__decoded out = {0};
+    size_t n;
+    int format;
+    const void *body = jobq_info_visible_body(info, &n, &format);
+
+    if (jobq_info_check(info) != 0 ||
+        jobq_payload_to_json(format, body, n, &out.json, &out.length) < 0)
+        out.error = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
+    return out;
+}
+
+static void print_and_free_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
+{
+    if (value.json) {
+        printf("%-10s %s\n", label, value.json);
+    } else if (value.error) {
+        printf("%-10s unavailable: %s\n", label, jobq__cli_sanitize(cli, value.error));
+    }
+    jobq_text_free(value.json);
+}
+
+/* Prints the arguments and the payload. For an intact payload in a framework's own format (its
+ * envelope, such as a serialized Laravel job), only the size is shown. */
+static void print_payload(jobq__cli *cli, const jobq_info *info)
+{
+    const char *arguments[JOBQ__ARGUMENTS_MAX];
+    const size_t count = jobq__format_arguments(cli, info, arguments);
+    size_t size;
+
+    for (size_t i = 0; i < count; i++)
+        print_field(i ? "" : "arguments", arguments[i]);
+    jobq_info_body(info, &size, NULL);
+    if (!cli->parsed.raw && jobq__info_has_envelope(info) && jobq_info_check(info) == 0)
+        print_field("payload", jobq__cli_format(cli, "%zu bytes in the framework's format (see %s)",
+                                                size, cli->terminal.tty_out ? "--raw" : "--json"));
+    else
+        print_and_free_decoded(cli, "payload", decode_payload(cli, info));
+}
+
+static void print_progress(jobq__cli *cli, const jobq_info *info)
+{
+    double percent;
+    const char *note;
+
+    if (!jobq_info_progress(info, &percent, &note))
+        return;
+    note = jobq__cli_sanitize(cli, note);
+    print_field("progress", jobq__cli_format(cli, "%.3g %%%s%s", percent, *note ? ": " : "", note));
+}
+
+/* Prints indented lines, sanitized so that stored text cannot inject escape sequences. */
+static void print_block(jobq__cli *cli, const char *string)
+{
+    while (string && *string) {
+        size_t n = strcspn(string, "\n");
+
+        printf("           %s\n", jobq__cli_sanitize_n(cli, string, n));
+        string += n + (string[n] == '\n');
+    }
+}
+
+static const char *format_error(jobq__cli *cli, const char *class_name, const char *message)
+{
+    class_name = jobq__cli_sanitize(cli, class_name);
+    message = jobq__cli_sanitize(cli, message);
+    if (*class_name && *message)
+        return jobq__cli_format(cli, "%s: %s", class_name, message);
+    return *message ? message : class_name;
+}
+
+static void print_error(jobq__cli *cli, const jobq_info *info)
+{
+    const char *class_name, *message, *location, *trace;
+    bool color = cli->terminal.color_out, has_class;
+    const char *title;
+
+    if (!jobq_info_error(info, &class_name, &message, &location, &trace))
+        return;
+    has_class = class_name && *class_name;
+    title = has_class ? class_name : message;
+    if (!title)
+        title = "";
+    printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
+           jobq__cli_sanitize(cli, title), jobq__terminal_style(color, JOBQ__STYLE_OFF));
+    if (location && !strstr(title, location))
+        printf(" at %s", jobq__cli_sanitize(cli, location));
+    putchar('\n');
+    if (has_class)
+        print_block(cli, message);
+    print_block(cli, cli->parsed.raw ? trace : jobq__trace_fold(cli, trace));
+}
+
+/* Prints a table of the job's recent attempts. A crash is `shared` if other jobs ran in the same
+ * process, and may have caused it. */
+static void print_attempts(jobq__cli *cli, const jobq_info *info)
+{
+    jobq_attempt attempt;
+    jobq__table t;
+
+    if (!jobq_info_attempt(info, 0, &attempt))
+        return;
+    puts("history");
+    jobq__table_begin(&t, cli, "STARTED", ">DURATION", ">CPU", ">MEMORY", "OUTCOME", "WORKER",
+                      "ERROR", (char *)NULL);
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++) {
+        const bool has_run = attempt.started_at_ms && attempt.ended_at_ms >= attempt.started_at_ms;
+
+        jobq__table_add(&t, jobq__cli_time(cli, attempt.started_at_ms));
+        jobq__table_add(
+            &t,
+            has_run ? jobq__cli_duration(cli, attempt.ended_at_ms - attempt.started_at_ms) : "");
+        jobq__table_add(
+            &t, jobq__cli_duration(cli, attempt.usage.cpu_us ? attempt.usage.cpu_us / 1000 : -1));
+        jobq__table_add(&t, jobq__cli_memory(cli, attempt.usage.peak_kb));
+        jobq__table_add(&t, attempt.shared ? "crashed (shared process)"
+                                           : jobq__cli_sanitize(cli, attempt.outcome));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, attempt.worker));
+        jobq__table_add(&t, format_error(cli, attempt.class_name, attempt.message));
+    }
+    jobq__table_end(&t);
+}
+
+static void print_logs(jobq__cli *cli, const jobq_info *info)
+{
+    jobq_attempt attempt;
+
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++) {
+        if (!attempt.log)
+            continue;
+        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, attempt.started_at_ms),
+               jobq__cli_sanitize(cli, attempt.outcome));
+        if (attempt.log_dropped > 0)
+            print_block(cli, jobq__cli_format(cli, "[earlier lines dropped: %lld]",
+                                              (long long)attempt.log_dropped));
+        print_block(cli, attempt.log);
+    }
+    print_field("log", jobq_info_log(info) ? "unfinished attempt" : "");
+    print_block(cli, jobq_info_log(info));
+}
+
+static void print_rerun_link(jobq__cli *cli, const jobq_info *info)
+{
+    size_t n;
+    const char *id = jobq_info_rerun_of(info, &n);
+
+    print_field("rerun of", jobq__cli_sanitize_n(cli, id, n));
+}
+
+static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step_summary *steps)
+{
+    print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
+    print_field("name", jobq__job_string(cli, info, JOBQ_INFO_NAME));
+    if (jobq_info_number(info, JOBQ_INFO_VERSION) != 1)
+        printf("%-10s %lld\n", "version", (long long)jobq_info_number(info, JOBQ_INFO_VERSION));
+    print_field("queue", jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
+    print_state(cli, info);
+    jobq__steps_print_status(cli, info, steps);
+    print_field(
+        "priority",
+        jobq__cli_format(cli, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY)));
+    print_counters(info);
+    print_field("enqueued", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
+    print_field("available", jobq__job_time(cli, info, JOBQ_INFO_AVAILABLE_AT_MS));
+    print_field("lease ends",
+                jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
+    print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
+    print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
+    print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));
+    print_rerun_link(cli, info);
+    print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
+    print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
+    print_tags_options_and_context(cli, info);
+    print_payload(cli, info);
+    print_progress(cli, info);
+    print_and_free_decoded(cli, "result", jobq__job_result(cli, info));
+    print_error(cli, info);
+    jobq__steps_print_table(cli, steps);
+    print_attempts(cli, info);
+    print_logs(cli, info);
+}
+
+void jobq__job_print(jobq__cli *cli, const jobq_info *info)
+{
+    jobq_step_summary *steps = jobq__steps_read_summary(cli, info);
+
+    if (jobq__cli_prints_json(cli)) {
+        jobq__job_json(cli->json, info);
+        jobq__steps_json(cli, info, steps);
+    } else if (jobq__cli_prints_text(cli)) {
+        print_details(cli, info, steps);
+    }
+    jobq_step_summary_free(steps);
+}

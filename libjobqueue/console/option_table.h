@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The options that exist only on the command line, such as --json. options.c looks them up.
+ */
+#ifndef JOBQ_CONSOLE_OPTION_TABLE_H
+#define JOBQ_CONSOLE_OPTION_TABLE_H
+
+#include "console/cli.h"
+
+typedef struct jobq__cli_option {
+    const char *name;
+    const char *placeholder; /* for the value in the help; NULL for a flag */
+    const char *description; /* NULL hides the option from the help */
+    const char *commands;    /* that accept it, separated by spaces; NULL for all */
+    size_t offset;           /* in jobq__cli_args */
+    /* Validates a value and stores it in cli->parsed. Returns 0, or prints an error and returns the
+     * exit code. */
+    int (*set)(jobq__cli *cli, const struct jobq__cli_option *option, const char *value);
+} jobq__cli_option;
+
+extern const jobq__cli_option jobq__cli_options[];
+extern const size_t jobq__cli_option_count;
+
+/* The option that names the code that runs the jobs. The host program provides its name (--exec,
+ * --bootstrap or --app), placeholder and description. */
+extern const jobq__cli_option jobq__source_option;
+
+#endif
