@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Begins and ends an operation of a view. A view is the queue handle that using() returns, which
+ * writes through the application's own database connection (view.c).
+ *
+ * If that connection led to another database than the store's, no worker would find the jobs. An
+ * operation therefore begins by comparing the two. The store's own connection belongs to the view's
+ * parent, the ordinary handle from which it was created.
+ *
+ * On SQLite (has_single_writer), an operation also runs inside a savepoint, takes the write lock
+ * and creates the schema if it is missing.
+ */
+#include "core/client/view_operation.h"
+
+#include <string.h>
+
+#include "core/client/view.h"
+#include "driver/schema.h"
+#include "driver/store.h"
+#include "util/error.h"
+
+enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the values of database_get */
+
+/* Closes the parent's connection if it was opened only for the preceding call, so that a view
+ * leaves no idle connection. The last error is preserved. */
+static void disconnect_unless_was_open(jobq__store *store, bool was_open)
+{
+    struct jobq_error saved;
+
+    if (was_open)
+        return;
+    jobq__error_save(&saved);
+    jobq__store_disconnect(store);
+    jobq__error_restore(&saved);
+}
+
+int jobq__view_commit_through_parent(const jobq__view_connection *connection,
+                                     jobq_kv_commit *commit)
+{
+    jobq__store *store = connection->parent->store;
+    const bool was_open = jobq__store_is_open(store);
+    const int rc = jobq__store_kv_commit(store, commit);
+
+    disconnect_unless_was_open(store, was_open);
+    return rc;
+}
+
+/* Reads the id and schema version of the store's database through the parent's own connection. */
+static void identify_store(jobq__view_op *op)
+{
+    jobq_queue *parent = op->connection->parent;
+    const bool was_open = jobq__store_is_open(parent->store);
+
+    jobq__view_keep_error(op, jobq__store_identify(parent->store, &parent->store->database));
+    disconnect_unless_was_open(parent->store, was_open);
+}
+
+/* Returns whether `id`, which the application's connection has reported with its schema `version`,
+ * identifies the store's database. May reconnect the parent to make sure. Host names and database
+ * names cannot be compared instead, because of aliases and connection poolers. */
+static bool verify_server_database(jobq__view_op *op, int64_t id, int64_t version)
+{
+    jobq__store *store = op->connection->parent->store;
+
+    if (id == store->database.id && version == store->database.version)
+        return true;
+    /* The parent's values may be outdated, because the server has restarted or the schema was
+     * dropped or upgraded. The driver checks the schema only when it connects. */
+    jobq__store_disconnect(store);
+    identify_store(op);
+    return id == store->database.id;
+}
+
+/* The parent caches the ids of the connections that have passed the check, so that later views
+ * can skip it. Returns the place for this view's id in that hash table. */
+static uint64_t *connection_cache_slot(const jobq__view_connection *connection)
+{
+    return &connection->parent->checked_connections[connection->id % JOBQ__CHECKED_CONNECTIONS];
+}
+
+/* Records whether the application's connection is known to lead to the store's database. */
+static void set_same_database(jobq__view_connection *connection, bool is_same)
+{
+    connection->is_same_database = is_same;
+    *connection_cache_slot(connection) = is_same ? connection->id : 0;
+}
+
+/* Fails the operation unless the application's connection is to the store's database. */
+void jobq__view_verify_database(jobq__view_op *op)
+{
+    jobq__view_connection *connection = op->connection;
+    const jobq__store *store = connection->parent->store;
+    const char *name;
+    bool is_same;
+
+    if (!op->error && !store->file && !store->database.id)
+        identify_store(op);
+    jobq__view_run(op, connection->sql->database_get);
+    name = jobq__view_value(op, DATABASE_NAME).p;
+    if (!name) {
+        jobq__view_reject_result(op);
+        return;
+    }
+    if (store->file)
+        is_same = jobq__is_same_file(name, store->file);
+    else
+        is_same = verify_server_database(op, jobq__view_integer(op, DATABASE_ID),
+                                         jobq__view_integer(op, DATABASE_VERSION));
+    set_same_database(connection, is_same);
+    if (!is_same && !op->error)
+        jobq__view_keep_error(
+            op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
+                                       "cannot push through a connection to the database %s: the "
+                                       "workers read %s",
+                                       name[0] ? name : ":memory:", store->masked_dsn));
+}
+
+/* Executes SQLite's schema script, one statement at a time. */
+static void create_schema(jobq__view_op *op)
+{
+    const char *rest = op->connection->sql->schema;
+
+    while (!op->error && strchr(rest, ';')) {
+        const size_t length = op->connection->sql->statement_length(rest);
+
+        if (length == 0)
+            jobq__view_keep_error(op, jobq__error_nomem());
+        jobq__view_run_text(op, jobq__slice(rest, length));
+        rest += length;
+    }
+}
+
+/* Checks SQLite's schema, and creates it if it is missing. That must go through the application's
+ * connection, which may hold the only write lock. A rollback can remove the schema again, and
+ * therefore every operation checks for it. */
+static void ensure_schema(jobq__view_op *op)
+{
+    const jobq_tx_dialect *sql = op->connection->sql;
+    const jobq__store *store = op->connection->parent->store;
+    jobq__schema schema = {0};
+
+    jobq__view_run(op, sql->has_schema);
+    if (jobq__view_integer(op, 0)) {
+        jobq__view_run(op, sql->version_get);
+        schema = (jobq__schema){jobq__view_integer(op, 0), jobq__view_integer(op, 1)};
+    }
+    if (op->error || schema.version == sql->version)
+        return;
+    if (schema.version != 0 || !store->config.migrate) {
+        /* Fails if the schema is missing or its version is incompatible. */
+        const int state = jobq__schema_require(schema, store->driver->name, store->masked_dsn);
+
+        jobq__view_keep_error(op, state < 0 ? state : 0);
+        return;
+    }
+    create_schema(op);
+}
+
+void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
+{
+    *op = (jobq__view_op){.connection = connection, .rows.memory = &op->memory};
+    if (connection->id && *connection_cache_slot(connection) == connection->id)
+        connection->is_same_database = true; /* an earlier view has checked this connection */
+    if (!connection->is_same_database || connection->sql->has_single_writer)
+        jobq__view_verify_database(op);
+    if (!connection->sql->has_single_writer)
+        return;
+    jobq__view_run(op, connection->sql->savepoint);
+    op->has_savepoint = op->error == 0;
+    jobq__view_run(op, connection->sql->lock);
+    op->lock_failed = op->has_savepoint && op->error == JOBQ_ECALLBACK;
+    ensure_schema(op);
+}
+
+/* Like jobq__view_begin, but checks the database even if the connection has passed before. The
+ * application may have switched databases since, as with MySQL's USE. Operations that write keys or
+ * messages need this. A push does not, because its statement includes the check. */
+void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection)
+{
+    set_same_database(connection, false);
+    jobq__view_begin(op, connection);
+}
+
+int jobq__view_end(jobq__view_op *op)
+{
+    struct jobq_error cause;
+    const int rc = op->error;
+
+    if (op->has_savepoint) {
+        jobq__error_save(&cause);
+        op->error = 0; /* otherwise jobq__view_run would do nothing */
+        if (rc < 0)
+            jobq__view_run(op, op->connection->sql->undo); /* rolls back to the savepoint */
+        jobq__view_run(op, op->connection->sql->release);
+        if (rc < 0)
+            op->error = jobq__error_restore(&cause);
+    }
+    jobq__batch_free(&op->memory);
+    jobq__buf_free(&op->text);
+    jobq__buf_free(&op->params);
+    jobq__buf_free(&op->rows.values);
+    return op->error;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Begins and ends an operation of a view. A view is the queue handle that using() returns, which
+ * writes through the application's own database connection (view.c). view_sql.h executes the
+ * statements in between.
+ */
+#ifndef JOBQ_CORE_CLIENT_VIEW_OPERATION_H
+#define JOBQ_CORE_CLIENT_VIEW_OPERATION_H
+
+#include "core/client/view_sql.h"
+
+/* Initialises `op`, and fails it unless the connection leads to the store's database. On SQLite,
+ * this also sets a savepoint, takes the write lock and creates a missing schema. */
+void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection);
+/* The same, but checks the database even if the connection has passed before. */
+void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection);
+/* Repeats that check during an operation. */
+void jobq__view_verify_database(jobq__view_op *op);
+/* Frees the operation's memory, and returns 0 or its first error. On SQLite, an operation that has
+ * failed is rolled back. */
+int jobq__view_end(jobq__view_op *op);
+
+/* Writes through the store's own connection instead, outside the application's transaction. */
+int jobq__view_commit_through_parent(const jobq__view_connection *connection,
+                                     jobq_kv_commit *commit);
+
+#endif

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Executes SQL for a view. A view is the queue handle that using() returns, which writes through
+ * the application's own database connection (view.c). For example:
+ *
+ *     jobq__view_begin(&op, connection);
+ *     jobq__view_bind_text(&op, queue);
+ *     jobq__view_run(&op, connection->sql->size_get);
+ *     size = jobq__view_integer(&op, 0);
+ *     return jobq__view_end(&op);
+ *
+ * After an error, no further statement is executed and the results are empty, so callers need not
+ * check each step. jobq__view_end (view_operation.h) returns the first error.
+ */
+#ifndef JOBQ_CORE_CLIENT_VIEW_SQL_H
+#define JOBQ_CORE_CLIENT_VIEW_SQL_H
+
+#include <jobqueue/sys/view.h>
+
+#include "core/queue.h"
+
+/* The application's connection. */
+typedef struct {
+    jobq_queue *parent;         /* the ordinary handle from which the view was created */
+    const jobq_tx_dialect *sql; /* the statements for the parent's kind of database */
+    void *builder;    /* a handle of the parent's driver, only for building SQL; NULL on SQLite */
+    int placeholders; /* JOBQ_PLACEHOLDER_*: the style that the application's client expects */
+    jobq_execute_fn execute;
+    void *user_data;
+    uint64_t id;           /* 0 = unknown */
+    bool is_same_database; /* it is known to lead to the parent's database */
+} jobq__view_connection;
+
+struct jobq_rows {
+    jobq_batch *memory;
+    jobq__buf values; /* an array of NUL-terminated jobq_slice */
+};
+
+/* One operation, such as a push, which can take several statements. */
+typedef struct {
+    jobq__view_connection *connection;
+    int error;
+    bool has_savepoint;
+    bool lock_failed; /* SQLite refused the write lock */
+    jobq_batch memory;
+    jobq__buf text, params; /* the next statement; `params` is an array of jobq_param */
+    size_t bytes;           /* the size of its parameters */
+    jobq_rows rows;         /* the result of the last statement */
+} jobq__view_op;
+
+/* Fails the operation if `rc` is its first error. */
+void jobq__view_keep_error(jobq__view_op *op, int rc);
+
+/* Each adds a parameter to the next statement. */
+void jobq__view_bind(jobq__view_op *op, jobq_param param);
+void jobq__view_bind_text(jobq__view_op *op, jobq_slice text);
+void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes);
+/* Whether the next statement, which has `count` jobs or keys so far, can take another. */
+bool jobq__view_has_room(const jobq__view_op *op, size_t count);
+
+/* Executes one of connection->sql with the bound parameters. */
+void jobq__view_run(jobq__view_op *op, const char *sql);
+/* The same for final SQL text, which the driver need not expand. */
+void jobq__view_run_text(jobq__view_op *op, jobq_slice text);
+/* Returns the statement that stores a job, including its parameters. */
+jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item);
+/* Executes a statement that has its own parameters. */
+void jobq__view_execute(jobq__view_op *op, jobq_statement statement);
+
+size_t jobq__view_value_count(const jobq__view_op *op);
+/* Returns the i-th value of the last result, counting row by row. Its pointer is NULL for an SQL
+ * NULL, beyond the end, and after an error. */
+jobq_slice jobq__view_value(const jobq__view_op *op, size_t i);
+int64_t jobq__view_integer(const jobq__view_op *op, size_t i); /* 0 if there is no value */
+/* Decodes the first value, which is hexadecimal, into memory from `out`. */
+jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out);
+/* Fails the operation because the last result is not what its statement must return. */
+void jobq__view_reject_result(jobq__view_op *op);
+
+#endif
