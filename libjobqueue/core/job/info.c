@@ -1,48 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements jobq_info, a snapshot of a stored job. jobqueue/inspect.h describes its fields.
+ * info_payload.c has the accessors for the payload, and info_options.c those for the options.
  *
  * The snapshot points to a record, the job as the driver has read it. All records of one read share
  * a reference-counted page of memory. The header (the job's encoded options), result, error and
  * history are decoded on demand, so a corrupt part does not hide the other fields. The accessors
  * cast away `const` to keep what they decode.
- *
- * The body is the encoded payload, and the arguments are its named values, such as order_id=42. A
- * record can lack the body in two ways: a listing omits a large one, and the summary that remains
- * of a completed job (core/history.h) has only the arguments.
  */
 #include "core/job/info.h"
 
 #include <jobqueue/sys/array.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "config/conf_table.h"
 #include "config/validate.h"
 #include "core/job/job_error.h"
 #include "core/job/origin.h"
-#include "core/job/result.h"
 #include "core/job/retry.h"
 #include "driver/common.h"
 #include "driver/lane.h"
-#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/str.h"
-
-/* LISTED_OPTIONS is the number of options in the two lists of payload/header.h. The other
- * enumerators exist only to count them. */
-#define INDEX(key, option, member) INDEX_OF_##option,
-#define STRING_INDEX(key, option) INDEX_OF_##option,
-enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
-enum { OPTIONS_MAX = LISTED_OPTIONS + 9 /* the others in build_options */ };
-enum { OPTION_VALUE_SIZE = 512 };
-
-struct jobq__info_option {
-    const char *name, *value;
-    char buffer[OPTION_VALUE_SIZE]; /* holds a value that had to be formatted */
-};
 
 /* ---- allocation ------------------------------------------------------------------------------ */
 
@@ -124,16 +103,16 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 /* ---- fields ---------------------------------------------------------------------------------- */
 
 /* Decodes the header on first use. An unreadable header is treated as empty. */
-static jobq_info *decode_header(const jobq_info *const_info)
+const jobq__header *jobq__info_header(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
     if (info->header_is_decoded)
-        return info;
+        return &info->header;
     info->header_is_decoded = true;
     info->header_is_valid =
         jobq__header_read(info->record->header, &info->arena, &info->header) == 0;
-    return info;
+    return &info->header;
 }
 
 /* Returns the id of the worker that has reserved the job, or else of the last one that ran it. */
@@ -166,7 +145,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_GROUP] = info->group,
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
         [JOBQ_INFO_FLOW_ID] =
-            which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},
+            which == JOBQ_INFO_FLOW_ID ? jobq__info_header(info)->flow.id : (jobq_slice){0},
     };
     const jobq_slice s =
         (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : (jobq_slice){0};
@@ -213,26 +192,20 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
     return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
 }
 
-/* ---- the header ------------------------------------------------------------------------------ */
-
-const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out)
-{
-    if (n_out)
-        *n_out = info->record->body.n;
-    if (format_out)
-        *format_out = decode_header(info)->header.format;
-    return info->record->body.p;
-}
-
 bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                        const char **value, size_t *value_n)
 {
-    return jobq__header_context(&decode_header(info)->header, i, key, key_n, value, value_n);
+    return jobq__header_context(jobq__info_header(info), i, key, key_n, value, value_n);
+}
+
+jobq_slice jobq__info_context(const jobq_info *info, const char *key)
+{
+    return jobq__context_find(jobq__info_header(info), key);
 }
 
 const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
 {
-    const char *tag = decode_header(info)->header.tags.p;
+    const char *tag = jobq__info_header(info)->tags.p;
 
     for (; tag && i > 0; i--) {
         tag = strchr(tag, ',');
@@ -240,255 +213,6 @@ const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
     }
     *n_out = tag ? strcspn(tag, ",") : 0;
     return tag;
-}
-
-int jobq_info_check(const jobq_info *info)
-{
-    const jobq_record *record = info->record;
-    jobq__arena arena = {0};
-    jobq__header header;
-    int rc;
-
-    jobq__error_clear();
-    if (info->deleted)
-        return jobq__error_set(JOBQ_EPAYLOAD,
-                               "the payload is unavailable because the job was deleted");
-    if (record->omitted_bytes > 0)
-        return jobq__error_set(JOBQ_EPAYLOAD, "the job was listed without its payload");
-    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && record->body.n == 0)
-        return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
-    /* Decode again to set the error message. */
-    rc = jobq__header_read(record->header, &arena, &header);
-    jobq__arena_free(&arena);
-    if (rc == 0)
-        return jobq_payload_check(header.format, record->body.p, record->body.n);
-    return rc == JOBQ_ENOMEM
-               ? rc
-               : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
-}
-
-/* ---- arguments ------------------------------------------------------------------------------- */
-
-/* Returns a copy of the bytes that `info` owns, or a NULL slice if out of memory. Frees the
- * buffer. */
-static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
-{
-    const jobq_slice copy =
-        bytes->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(&info->arena, bytes->p, bytes->n);
-
-    jobq__buf_free(bytes);
-    return copy.p ? copy : (jobq_slice){0};
-}
-
-/* Only the header says which parts of the body are sensitive, so none may be shown without it. */
-static jobq_slice body_if_header_is_valid(const jobq_info *info)
-{
-    return decode_header(info)->header_is_valid ? info->record->body : (jobq_slice){0};
-}
-
-const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, int *format_out)
-{
-    jobq_info *info = decode_header(const_info);
-    const jobq_slice body = body_if_header_is_valid(info);
-    const bool is_redacted = info->header.sensitive.n > 0 && body.n > 0;
-    jobq__buf redacted = {0};
-
-    if (!is_redacted) {
-        info->visible_body = body;
-    } else if (!info->visible_body.p) {
-        jobq__payload_redact(&info->header, body, &redacted);
-        info->visible_body = move_to_info(info, &redacted);
-    }
-    if (n_out)
-        *n_out = info->visible_body.n;
-    if (format_out)
-        *format_out = is_redacted ? JOBQ_FORMAT_MSGPACK : info->header.format;
-    return info->visible_body.p;
-}
-
-/* Returns the bytes from which to extract the job's arguments, and the header that describes them:
- * a summary's MessagePack map with a default header, or else the job's own body and header. */
-static jobq_slice find_arguments(const jobq_info *info, const jobq__header **header_out)
-{
-    static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
-    const jobq_slice of_summary = info->record->arguments;
-
-    *header_out = of_summary.p ? &plain : &info->header;
-    return of_summary.p ? of_summary : body_if_header_is_valid(info);
-}
-
-const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
-{
-    jobq_info *info = (jobq_info *)const_info;
-
-    if (!info->arguments.p) {
-        const jobq__header *header;
-        const jobq_slice payload = find_arguments(info, &header);
-        struct jobq_error saved;
-        jobq__buf map = {0};
-
-        jobq__error_save(&saved);
-        jobq__arguments_encode(header, payload, &map);
-        info->arguments = move_to_info(info, &map);
-        if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
-            info->arguments = jobq__slice_text("\x80"); /* the empty map */
-        jobq__error_restore(&saved);
-    }
-    *n_out = info->arguments.n;
-    return info->arguments.p;
-}
-
-jobq_slice jobq__info_context(const jobq_info *info, const char *key)
-{
-    return jobq__context_find(&decode_header(info)->header, key);
-}
-
-bool jobq__info_has_argument(const jobq_info *info, const char *selector)
-{
-    const jobq__header *header;
-    const jobq_slice payload = find_arguments(info, &header);
-    bool matches;
-
-    return jobq__arguments_match(header, payload, jobq__slice_text(selector), &matches) == 0 &&
-           matches;
-}
-
-bool jobq__info_needs_body(const jobq_info *info, const char *selector)
-{
-    jobq_slice copy;
-
-    if (info->record->omitted_bytes == 0)
-        return false;
-    /* The header of a job with a large body usually has an abridged copy of the arguments. */
-    copy = decode_header(info)->header.arguments;
-    return !copy.p || (selector && jobq__arguments_need_payload(copy, selector));
-}
-
-void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
-{
-    size_t n;
-    const void *map = jobq_info_arguments(summary, &n);
-
-    info->arguments = jobq__arena_slice(&info->arena, map, n);
-}
-
-bool jobq__info_has_envelope(const jobq_info *info)
-{
-    return jobq__payload_has_envelope(&info->header, body_if_header_is_valid(info));
-}
-
-/* ---- push options as strings ----------------------------------------------------------------- */
-
-/* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
-static size_t format_seconds(char *out, size_t size, int64_t ms)
-{
-    return (size_t)jobq__format(out, size, "%.15g", (double)ms / 1000);
-}
-
-/* Appends an option, and returns the buffer of OPTION_VALUE_SIZE bytes for its value. */
-static char *add_option(jobq_info *info, const char *name)
-{
-    jobq__info_option *option = &info->options[info->option_count++];
-
-    option->name = name;
-    option->value = option->buffer;
-    return option->buffer;
-}
-
-/* Formats the value as the option's type. A keyword of a later version is shown as its number. */
-static void add_integer_option(jobq_info *info, const char *name, int64_t value)
-{
-    const jobq__option *option = jobq__conf_find_option(name);
-    char *out = add_option(info, name);
-
-    if (option->type == JOBQ__TYPE_SECONDS)
-        format_seconds(out, OPTION_VALUE_SIZE, value);
-    else if (option->type == JOBQ__TYPE_BOOL)
-        snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
-    else
-        snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
-    for (int i = 0; option->type == JOBQ__TYPE_ENUM && option->keywords[i]; i++)
-        if (i == value)
-            snprintf(out, OPTION_VALUE_SIZE, "%s", option->keywords[i]);
-}
-
-/* The tags are left out, because jobq_info_tag reports them. */
-static void add_string_option(jobq_info *info, const char *name, const char *value)
-{
-    if (value && strcmp(name, "tags") != 0)
-        info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
-}
-
-/* Formats a duration as "90", and a Unix time as "@1700000000". */
-static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
-{
-    char *out = add_option(info, name);
-
-    if (!relative)
-        *out++ = '@';
-    format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
-}
-
-static void add_backoff_option(jobq_info *info, const jobq__header *header)
-{
-    enum { DELAY_TEXT_MAX = 32 };
-    const int count = header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count;
-    char *out = add_option(info, "backoff");
-    size_t used = 0;
-
-    if (header->backoff_exponential)
-        used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
-    for (int i = 0; i < count && used + DELAY_TEXT_MAX < OPTION_VALUE_SIZE; i++) {
-        if (i)
-            out[used++] = ',';
-        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, header->backoff_ms[i]);
-    }
-}
-
-/* Fills info->options on first use with the options that were set when the job was pushed. */
-static void build_options(jobq_info *info)
-{
-    const jobq__header *header = &decode_header(info)->header;
-
-    if (info->options)
-        return;
-    info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
-    if (!info->options)
-        return;
-#define ADD(key, option, member) \
-    if (header->has_##option)    \
-        add_integer_option(info, #option, header->member);
-    JOBQ__HEADER_INTEGERS(ADD)
-#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
-    JOBQ__HEADER_STRINGS(ADD_STRING)
-    if (header->has_backoff)
-        add_backoff_option(info, header);
-    if (header->has_retry_until)
-        add_deadline_option(info, "retry_until", header->retry_until_ms,
-                            header->retry_until_relative);
-    if (header->has_expires)
-        add_deadline_option(info, "expires", header->expires_ms, header->expires_relative);
-    if (header->drop_expired)
-        snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
-    if (header->until_started)
-        snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
-    if (info->record->dedup_ms) {
-        snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
-        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE,
-                       info->record->dedup_ms);
-    }
-    if (info->record->tracked)
-        snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
-}
-
-bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
-{
-    build_options((jobq_info *)info);
-    if (i >= info->option_count)
-        return false;
-    *name = info->options[i].name;
-    *value = info->options[i].value;
-    return true;
 }
 
 /* ---- progress and result --------------------------------------------------------------------- */

@@ -68,8 +68,10 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
  * data, and does not contact the store. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 
-/* ---- context --------------------------------------------------------------------------------- */
+/* ---- options and context --------------------------------------------------------------------- */
 
+/* Returns info->header, which is decoded on first use. An unreadable header is empty. */
+const jobq__header *jobq__info_header(const jobq_info *info);
 /* Looks up a key in the job's context, the map of strings that is stored with it. The result is
  * absent if the key is missing. Afterwards, info->header is decoded. */
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);

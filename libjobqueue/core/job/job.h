@@ -66,7 +66,7 @@ struct jobq_job {
     uint16_t hidden_value_count; /* payload values that are registered for masking */
     bool hides_messages;         /* exception messages are replaced with "(hidden)" */
 
-    /* Progress and result (handler_ops.c). */
+    /* Progress and result (progress.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
     int result_format;
@@ -139,6 +139,8 @@ void jobq__job_release_memory(jobq_job *job);
 /* Returns 0 if the job is not settled yet. Otherwise sets and returns an error: JOBQ_ELEASE if the
  * store has rejected the settlement, or else `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);
+/* The same with the code JOBQ_ELEASE, but returns JOBQ_EINVAL for NULL or a read-only job. */
+int jobq__job_check_reserved(const jobq_job *job);
 
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
 

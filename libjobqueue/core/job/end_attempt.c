@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Settles a job: ends its attempt with an outcome such as done or failed. When a handler returns or
+ * throws, the worker or language binding makes two calls:
+ *
+ *  1. jobq_job_resolve_outcome corrects the outcome if the handler has caught the exception that
+ *     was meant to end it, such as a timeout.
+ *  2. jobq_job_settle passes the outcome through job->ops to the job's owner (usually a worker),
+ *     which stores it.
+ *
+ * The outcome can also be decided before the handler ends. For example, a step (a part of a handler
+ * whose result is stored) that sleeps for a day suspends the job: this run of the handler ends, and
+ * a later one continues.
+ */
+#include <jobqueue/steps.h>
+#include <jobqueue/sys/binding.h>
+#include <jobqueue/sys/worker.h>
+#include <string.h>
+
+#include "core/job/job.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { DEFAULT_DELAY = -1 }; /* as delay_ms: the retry policy chooses the delay */
+
+/* ---- 1. resolving the outcome ---------------------------------------------------------------- */
+
+bool jobq_job_is_suspended(const jobq_job *job)
+{
+    return job && job->suspended;
+}
+
+/* Returns the timeout or stop request that this run was sent, even if it has been consumed. */
+int jobq__job_peek_interrupt(const jobq_job *job)
+{
+    return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
+                                                       : JOBQ_INTERRUPT_NONE;
+}
+
+static void set_timeout_error(jobq_job *job)
+{
+    char message[128];
+
+    jobq__format(message, sizeof(message),
+                 "the job exceeded its timeout of %.6g s; the handler returned too late",
+                 (double)job->policy.timeout_ms / 1000);
+    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
+}
+
+/* Returns the real outcome of a handler that has ended with `outcome`. A handler that was
+ * suspended, timed out or stopped has not finished its work, even if it caught the exception and
+ * returned. */
+jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
+{
+    const int interruption = jobq__job_peek_interrupt(job);
+    const bool returned_or_threw = outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED;
+    const bool may_hide_interruption = returned_or_threw || outcome == JOBQ_OUTCOME_EXITED;
+
+    if (jobq_job_is_suspended(job) && returned_or_threw)
+        return JOBQ_OUTCOME_SUSPENDED;
+    if (interruption == JOBQ_INTERRUPT_NONE || !may_hide_interruption)
+        return outcome;
+    if (interruption == JOBQ_INTERRUPT_STOP)
+        return JOBQ_OUTCOME_STOPPED;
+    if (jobq__job_error_is_empty(&job->job_error))
+        set_timeout_error(job);
+    return JOBQ_OUTCOME_TIMED_OUT;
+}
+
+/* ---- 2. settling ----------------------------------------------------------------------------- */
+
+/* Returns 0 if the job can still be settled. `code` is the error for a job that is settled
+ * already. */
+int jobq__job_check_open(const jobq_job *job, int code)
+{
+    if (job->lease_lost)
+        return jobq__error_set_subject(
+            JOBQ_ELEASE, job->id, strlen(job->id),
+            "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
+            jobq_outcome_name(job->outcome));
+    if (job->settled)
+        return jobq__error_set(code, "job \"%s\" is already settled (%s)", job->id,
+                               jobq_outcome_name(job->outcome));
+    return 0;
+}
+
+static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    if (!job || !job->ops)
+        return jobq__error_set(JOBQ_EINVAL, "cannot settle a job that is attached to an event");
+    rc = jobq__job_check_open(job, JOBQ_EINVAL);
+    if (rc < 0)
+        return rc;
+    if ((unsigned)outcome >= JOBQ_OUTCOMES)
+        return jobq__error_set(JOBQ_EINVAL, "outcome must be one of JOBQ_OUTCOME_*, got %d",
+                               (int)outcome);
+    if (delay_ms < -1 || delay_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
+                               (long long)delay_ms);
+    return 0;
+}
+
+/* Adds the running step to the job's error, after a timeout, crash or shutdown inside that step. */
+static void describe_interrupted_step(jobq_job *job, jobq_outcome outcome)
+{
+    const char *message = outcome == JOBQ_OUTCOME_TIMED_OUT ? "the step exceeded its timeout"
+                                                            : "the step was interrupted";
+
+    job->job_error.where = jobq__slice_text(job->running_step);
+    if (!job->job_error.message.p)
+        job->job_error.message = jobq__slice_text(message);
+}
+
+static int64_t remaining_suspension_ms(const jobq_job *job)
+{
+    const int64_t elapsed_ms = (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
+
+    return job->suspended_for_ms > elapsed_ms ? job->suspended_for_ms - elapsed_ms : 0;
+}
+
+/* Corrects the outcome, delay and error that the handler reports, according to what happened during
+ * the run. In particular, a job that a step has suspended stays suspended, even if the handler then
+ * returns or throws. */
+static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
+{
+    static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
+
+    /* This applies the outcome given to jobq__job_force_failure, or a cause that a framework has
+     * reported, for example that the handler's exception was really a timeout. */
+    jobq__job_apply_cause(job, outcome);
+    if (job->must_fail)
+        return;
+
+    if (job->suspended) {
+        *outcome = JOBQ_OUTCOME_SUSPENDED;
+        *delay_ms = remaining_suspension_ms(job);
+        job->job_error = job->suspension_error; /* set if a failed step waits for its retry */
+    } else if (*outcome == JOBQ_OUTCOME_RELEASED && job->is_throttled) {
+        /* A release after jobq_job_throttle, as for an HTTP 429, does not count in max_releases. */
+        *outcome = JOBQ_OUTCOME_THROTTLED;
+    } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
+        *outcome = JOBQ_OUTCOME_FAILED;
+        jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
+    } else if (job->running_step && jobq__outcome_interrupts_step(*outcome)) {
+        *delay_ms = job->step_backoff_ms;
+        describe_interrupted_step(job, *outcome);
+    }
+}
+
+int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = check_settle_args(job, outcome, delay_ms);
+    if (rc < 0)
+        return rc;
+    job->handler_outcome = outcome;
+    override_outcome(job, &outcome, &delay_ms);
+    rc = job->ops->settle(job, outcome, delay_ms);
+    if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
+        job->settled = true;
+        job->lease_lost = rc == JOBQ_ELEASE;
+        job->outcome = outcome;
+    }
+    return rc;
+}
+
+int jobq_job_done(jobq_job *job)
+{
+    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, DEFAULT_DELAY);
+}
+
+int jobq_job_retry(jobq_job *job, int64_t delay_ms)
+{
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED, delay_ms);
+}
+
+int jobq_job_release(jobq_job *job, int64_t delay_ms)
+{
+    return jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, delay_ms);
+}
+
+int jobq_job_fail(jobq_job *job)
+{
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, DEFAULT_DELAY);
+}
+
+/* Builds the store write that applies the retry policy's decision (`disposition`) to this job. */
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
+                          jobq_settlement *out)
+{
+    *out = (jobq_settlement){
+        .token = job->token,
+        .id = jobq__slice_text(job->id),
+        .queue = job->queue,
+        .op = disposition->op,
+        .reason = disposition->reason,
+        .delay_ms = disposition->delay_ms,
+        .keep_ms = disposition->keep_ms,
+        .keep_tombstone = disposition->keep_tombstone,
+        .awaits = disposition->awaits,
+        .counters = disposition->counters,
+    };
+}
+
+/* ---- deciding the outcome before the handler ends -------------------------------------------- */
+
+/* Tells the worker which outcome to use if this process dies before jobq_job_settle. For example, a
+ * handler that releases its job and then crashes in its cleanup code has still released it. Nothing
+ * is written to the store. */
+int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = check_settle_args(job, outcome, delay_ms);
+    if (rc < 0 || !job->ops->record_outcome)
+        return rc;
+    override_outcome(job, &outcome, &delay_ms);
+    /* A framework may have given the retry a new payload (a revision), which exists only in this
+     * process. No outcome is recorded then, because the worker would apply it with the old
+     * payload. */
+    if (!jobq__job_revision(job, outcome).p)
+        job->ops->record_outcome(job, outcome, delay_ms);
+    return 0;
+}
+
+/* Notes that this run is over, and that the job continues after `delay_ms`. */
+void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
+{
+    if (job->suspended)
+        return;
+    job->suspended = true;
+    job->suspended_mono_us = jobq__clock_mono_us();
+    job->suspended_for_ms = delay_ms;
+    /* If this process dies before it settles the job, that must not count as a crash. */
+    jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, DEFAULT_DELAY);
+}
+
+/* Makes the job fail with this outcome and error, whatever the handler does or reports
+ * afterwards. */
+void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
+                             jobq__job_error error)
+{
+    /* The language bindings stop a handler whose job is suspended, so that flag is set too. When
+     * the job is settled, `must_fail` takes precedence (see override_outcome). */
+    job->suspended = job->must_fail = true;
+    job->forced_outcome = (uint8_t)outcome;
+    job->forced_reason = reason;
+    /* jobq__job_apply_cause later replaces the handler's error with this one. */
+    job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
+    jobq_job_record_outcome(job, outcome, DEFAULT_DELAY);
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Implements jobq_info_option, which lists the options with which a stored job was pushed, as text:
+ * for example, "tries" = "3" and "backoff" = "1,5,30". Most come from the job's header, its encoded
+ * options. The first call formats all of them and caches them in the jobq_info.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "config/conf_table.h"
+#include "core/job/info.h"
+#include "util/str.h"
+
+/* LISTED_OPTIONS is the number of options in the two lists of payload/header.h. The other
+ * enumerators exist only to count them. */
+#define INDEX(key, option, member) INDEX_OF_##option,
+#define STRING_INDEX(key, option) INDEX_OF_##option,
+enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
+enum { OPTIONS_MAX = LISTED_OPTIONS + 9 /* the others in build_options */ };
+enum { OPTION_VALUE_SIZE = 512 };
+
+struct jobq__info_option {
+    const char *name, *value;
+    char buffer[OPTION_VALUE_SIZE]; /* holds a value that had to be formatted */
+};
+
+/* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
+static size_t format_seconds(char *out, size_t size, int64_t ms)
+{
+    return (size_t)jobq__format(out, size, "%.15g", (double)ms / 1000);
+}
+
+/* Appends an option, and returns the buffer of OPTION_VALUE_SIZE bytes for its value. */
+static char *add_option(jobq_info *info, const char *name)
+{
+    jobq__info_option *option = &info->options[info->option_count++];
+
+    option->name = name;
+    option->value = option->buffer;
+    return option->buffer;
+}
+
+/* Formats the value as the option's type. A keyword of a later version is shown as its number. */
+static void add_integer_option(jobq_info *info, const char *name, int64_t value)
+{
+    const jobq__option *option = jobq__conf_find_option(name);
+    char *out = add_option(info, name);
+
+    if (option->type == JOBQ__TYPE_SECONDS)
+        format_seconds(out, OPTION_VALUE_SIZE, value);
+    else if (option->type == JOBQ__TYPE_BOOL)
+        snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
+    else
+        snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
+    for (int i = 0; option->type == JOBQ__TYPE_ENUM && option->keywords[i]; i++)
+        if (i == value)
+            snprintf(out, OPTION_VALUE_SIZE, "%s", option->keywords[i]);
+}
+
+/* The tags are left out, because jobq_info_tag reports them. */
+static void add_string_option(jobq_info *info, const char *name, const char *value)
+{
+    if (value && strcmp(name, "tags") != 0)
+        info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
+}
+
+/* Formats a duration as "90", and a Unix time as "@1700000000". */
+static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
+{
+    char *out = add_option(info, name);
+
+    if (!relative)
+        *out++ = '@';
+    format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
+}
+
+static void add_backoff_option(jobq_info *info, const jobq__header *header)
+{
+    enum { DELAY_TEXT_MAX = 32 };
+    const int count = header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count;
+    char *out = add_option(info, "backoff");
+    size_t used = 0;
+
+    if (header->backoff_exponential)
+        used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
+    for (int i = 0; i < count && used + DELAY_TEXT_MAX < OPTION_VALUE_SIZE; i++) {
+        if (i)
+            out[used++] = ',';
+        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, header->backoff_ms[i]);
+    }
+}
+
+/* Fills info->options on first use with the options that were set when the job was pushed. */
+static void build_options(jobq_info *info)
+{
+    const jobq__header *header = jobq__info_header(info);
+
+    if (info->options)
+        return;
+    info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
+    if (!info->options)
+        return;
+#define ADD(key, option, member) \
+    if (header->has_##option)    \
+        add_integer_option(info, #option, header->member);
+    JOBQ__HEADER_INTEGERS(ADD)
+#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
+    JOBQ__HEADER_STRINGS(ADD_STRING)
+    if (header->has_backoff)
+        add_backoff_option(info, header);
+    if (header->has_retry_until)
+        add_deadline_option(info, "retry_until", header->retry_until_ms,
+                            header->retry_until_relative);
+    if (header->has_expires)
+        add_deadline_option(info, "expires", header->expires_ms, header->expires_relative);
+    if (header->drop_expired)
+        snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
+    if (header->until_started)
+        snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
+    if (info->record->dedup_ms) {
+        snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
+        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE,
+                       info->record->dedup_ms);
+    }
+    if (info->record->tracked)
+        snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
+}
+
+bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
+{
+    build_options((jobq_info *)info);
+    if (i >= info->option_count)
+        return false;
+    *name = info->options[i].name;
+    *value = info->options[i].value;
+    return true;
+}
