@@ -1,47 +1,35 @@
 /* SPDX-License-Identifier: MIT
  *
- * Collects a worker's statistics for the dashboard and writes them to the store's activity log, a
- * table of time series (activity_log.h). metrics.c calls it. It records three things per queue:
+ * Buffers a worker's statistics for the dashboard. metrics.c calls jobq__activity_add after each
+ * attempt at a job, and jobq__activity_flush periodically.
  *
- *  - A summary of each completed job, without its payload. history.c stores these.
- *  - Counters for each job name and ten-minute period: outcomes, run time, CPU time and memory.
- *  - The backlog (the number of waiting and reserved jobs), sampled about once a minute.
- *
- * The first two are buffered until the next flush. The sections below build a summary, buffer an
- * attempt, flush the buffers, and sample the backlog.
- *
- * An entry of the log (jobq_activity) is identified by its kind, queue, time and label. It holds
- * counters (`sums`) and a maximum (`peak`). When several workers write the same entry, the store
- * adds the sums and keeps the greatest peak. For example:
+ * The attempts are counted per queue, job name and ten-minute period, in entries (jobq_activity)
+ * for the store's table of time series (activity_log.h). For example:
  *
  *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
  *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
  *
- * Entries are deleted in two ways: they "expire" with age, and a queue's entries are "trimmed" to a
- * maximum total size. The store calls an entry's size its `weight`. Every entry that this file
- * builds weighs 1, so a weight here is simply a number of entries.
+ * A flush writes the entries, and then trims each queue: it deletes the oldest stored entries
+ * beyond a maximum total `weight`. Each entry here weighs 1.
+ *
+ * Each queue also has a buffer of completed jobs (history_writer.h) and a sampler of its length
+ * (backlog_sampler.h), to which this file only forwards calls.
  */
 #include "core/activity.h"
 
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "core/backlog.h"
+#include "core/backlog_sampler.h"
+#include "core/history_writer.h"
 #include "core/job/job_error.h"
-#include "core/job/origin.h"
-#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/rng.h"
 #include "util/str.h"
 
 enum {
     MINUTE_MS = 60000,
-
-    /* A summary omits a header (the job's encoded options) or arguments above these sizes. */
-    HEADER_MAX_BYTES = 8192,
-    ARGUMENTS_MAX_BYTES = 2048,
 
     /* One entry for each job name, and one for "all other names", in each retained period. */
     MAX_NAME_ENTRIES =
@@ -54,12 +42,7 @@ enum {
     FIRST_TRIM_MAX_ATTEMPTS = 200,
 
     /* The delay before the first backlog sample, which spares short-lived processes the cost. */
-    FIRST_SAMPLE_MS = 5000,
-    /* A backlog is counted one page of jobs at a time. After a page, the worker does other work for
-     * this many times as long as the page took. */
-    SAMPLE_PAUSE_FACTOR = 4,
-    /* Counting a large backlog is slow, so samples are spaced to take at most 1/200 of the time. */
-    SAMPLE_BUDGET_DIVISOR = 200
+    FIRST_SAMPLE_MS = 5000
 };
 
 /* How many entries the store keeps per queue, indexed by kind. Other kinds have no such limit. */
@@ -76,18 +59,9 @@ typedef struct {
     char failure[JOBQ_ID_SIZE + JOBQ__JOB_ERROR_CLASS_MAX + 1];
 } name_entries;
 
-/* The current or latest sample of a queue's backlog. */
-typedef struct {
-    jobq__backlog_count count;
-    bool is_counting;             /* more pages of jobs remain to be counted */
-    bool was_empty;               /* the log has a recent sample of 0 */
-    int64_t started_ms, store_ms; /* the start, on the monotonic clock and on the store's */
-    int64_t spent_us;             /* the time spent counting so far */
-} backlog_sample;
-
 struct jobq__queue_activity {
     jobq_slice name;
-    jobq__history_buffer history; /* the unwritten summaries */
+    jobq__history_buffer history; /* the unwritten completed jobs */
 
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
      * with their weight and counters reset, so that JOBQ_NAMES_PER_QUEUE applies per period. */
@@ -101,69 +75,8 @@ struct jobq__queue_activity {
     int64_t entries_until_trim[JOBQ_ARRAY_LENGTH(max_entries)];
     int64_t attempts_until_first_trim; /* see PROMPTLY_TRIMMED_QUEUES */
 
-    backlog_sample sample;
-    int64_t sample_due_ms; /* monotonic; 0 if the backlog is not sampled */
+    jobq__backlog_sampler backlog; /* its due_ms is 0 if this queue is not sampled */
 };
-
-/* ---- summaries ------------------------------------------------------------------------------- */
-
-/* Returns the encoded header for a summary, or a NULL slice if it is too large or memory runs out.
- * `bytes` is the encoding of `header`.
- *
- * The header includes the job's context, a map of the application's strings, which must not outlive
- * the job. It is removed, except for the keys that `jobqueue forget` needs to find the summary when
- * it erases a person's data (job/origin.h). */
-static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
-                                jobq_slice bytes)
-{
-    if (header->context_count > 0 || header->arguments.p) {
-        jobq__pair kept[JOBQ__KEPT_CONTEXT_MAX];
-        jobq__header stripped = *header;
-
-        stripped.arguments = jobq__slice(NULL, 0); /* the summary has its own */
-        stripped.context = kept;
-        stripped.context_count = jobq__context_copy_kept(header, kept);
-        jobq__buf_reset(&activity->header);
-        if (jobq__header_write(&activity->header, &stripped) < 0)
-            return jobq__slice(NULL, 0);
-        bytes = jobq__slice(activity->header.p, activity->header.n);
-    }
-    return bytes.n <= HEADER_MAX_BYTES ? bytes : jobq__slice(NULL, 0);
-}
-
-/* Returns the job's encoded arguments for its summary, or a NULL slice unless all of them fit. A
- * partial copy could have a person's name, but not the id by which a request to erase that person's
- * data would find it. */
-static jobq_slice copy_arguments(jobq__activity *activity, const jobq__header *header,
-                                 jobq_slice body)
-{
-    jobq__buf *map = &activity->arguments;
-
-    jobq__buf_reset(map);
-    if (!jobq__arguments_encode(header, body, map) || map->failed || map->n > ARGUMENTS_MAX_BYTES)
-        return jobq__slice(NULL, 0);
-    return jobq__slice(map->p, map->n);
-}
-
-/* Returns what the history keeps of a completed job. It is valid until the next call. */
-static jobq__ended_attempt summarize(jobq__activity *activity, const jobq__ended_attempt *attempt)
-{
-    static const jobq__header no_options = {.format = JOBQ_FORMAT_MSGPACK};
-    jobq__ended_attempt summary = *attempt;
-    jobq__header header;
-
-    if (attempt->header.n == 0) {
-        summary.arguments = copy_arguments(activity, &no_options, attempt->body);
-        return summary;
-    }
-    jobq__arena_reset(&activity->arena);
-    summary.header = jobq__slice(NULL, 0);
-    if (jobq__header_read(attempt->header, &activity->arena, &header) == 0) {
-        summary.header = strip_context(activity, &header, attempt->header);
-        summary.arguments = copy_arguments(activity, &header, attempt->body);
-    }
-    return summary;
-}
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
@@ -323,11 +236,8 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
     activity->last_attempt_ms = attempt->ended_at_ms;
     queue->attempts_until_first_trim--;
     count_attempt(queue, attempt, is_done, is_failure);
-    if (is_done) {
-        const jobq__ended_attempt summary = summarize(activity, attempt);
-
-        jobq__history_add(&queue->history, &summary);
-    }
+    if (is_done)
+        jobq__history_add(&queue->history, attempt, &activity->scratch);
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
@@ -367,21 +277,7 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
     }
 }
 
-/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. The
- * summaries (RECENT) and their daily totals (TOTALS) have their own retention. The latest failure
- * of a name is kept for only two periods. */
-static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
-{
-    jobq_activity_range kept = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
-
-    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS)
-        kept.from_ms = jobq__history_start_ms(now_ms);
-    else if (kind == JOBQ__ACTIVITY_FAILURE)
-        kept.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
-    return jobq__store_trim_activity(store, &kept);
-}
-
-/* Deletes the queue's oldest summaries and per-name entries if they exceed their limits. To trim
+/* Deletes the queue's oldest completed jobs and per-name entries beyond their limits. To trim
  * per-name entries, the store must read them all. A process therefore trims them after its first
  * write, and then each time that it has written another tenth of max_entries. */
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
@@ -422,7 +318,7 @@ static void reset_queues(jobq__activity *activity)
     for (size_t i = 0; i < activity->count; i++) {
         jobq__queue_activity *queue = activity->queues[i];
         /* No job ended in the whole period, and the worker has stopped sampling the backlog. */
-        const bool is_unused = queue->name_count == 0 && queue->sample_due_ms < unused_before_ms;
+        const bool is_unused = queue->name_count == 0 && queue->backlog.due_ms < unused_before_ms;
 
         if (is_new_period && is_unused) {
             free_queue(queue);
@@ -459,7 +355,7 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
      * process that ends within seconds takes no sample. */
     if (rc == 0 && activity->flushed_period != activity->last_attempt_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(expiring_kinds) && rc == 0; i++)
-            rc = delete_expired(store, expiring_kinds[i], activity->last_attempt_ms);
+            rc = jobq__activity_expire(store, expiring_kinds[i], activity->last_attempt_ms);
 
     reset_queues(activity);
     return rc;
@@ -470,130 +366,27 @@ void jobq__activity_free(jobq__activity *activity)
     for (size_t i = 0; i < activity->count; i++)
         free_queue(activity->queues[i]);
     jobq__free(activity->queues);
-    jobq__arena_free(&activity->arena);
-    jobq__buf_free(&activity->header);
-    jobq__buf_free(&activity->arguments);
+    jobq__summary_scratch_free(&activity->scratch);
     *activity = (jobq__activity){0};
 }
 
 /* ---- backlog --------------------------------------------------------------------------------- */
 
-/* Counting a large queue at once would keep the worker from handing out jobs. A sample is therefore
- * spread over several calls of jobq__activity_sample_backlog, or "steps", each of which normally
- * counts one page of jobs. The total is stored as the `peak` of that minute's entry.
- *
- * `mono_ms` is the current time on the monotonic clock, which schedules the steps. Entries use the
- * store's clock, on which all workers agree. */
-
-/* Starts a new sample by reading the newest one in the log. If another worker has already stored
- * this minute's backlog, its total is reused. Otherwise this sets is_counting, and continue_sample
- * counts the jobs page by page. After a store error, the sample is skipped. */
-static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice queue,
-                         int64_t mono_ms)
-{
-    jobq_batch batch = {0};
-    /* The weight limits the read to one entry, the newest. */
-    jobq_activity_range range = {
-        .kind = JOBQ__ACTIVITY_BACKLOG, .queue = queue, .weight = 1, .out = &batch};
-    int64_t minute_ms;
-
-    *sample = (backlog_sample){.started_ms = mono_ms};
-    if (jobq__store_now(store, &sample->store_ms) < 0)
-        return;
-    minute_ms = sample->store_ms / MINUTE_MS * MINUTE_MS;
-    range.from_ms = minute_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
-    if (jobq__store_read_activity(store, &range) == 0) {
-        const jobq_activity *newest = range.entries;
-
-        sample->was_empty = newest && newest->peak == 0;
-        if (newest && newest->at_ms == minute_ms)
-            sample->count.total = newest->peak;
-        else
-            sample->is_counting = true;
-    }
-    jobq__batch_free(&batch);
-}
-
-/* Stores a finished sample, and then deletes expired entries of all queues, including those without
- * a worker. Does nothing if the queue is still empty, because readers assume that a sample holds
- * for JOBQ__BACKLOG_GAP_MINUTES. */
-static void write_sample_and_expire(jobq__store *store, const jobq__queue_activity *queue,
-                                    int64_t mono_ms)
-{
-    const backlog_sample *sample = &queue->sample;
-    const int64_t store_ms = sample->store_ms + (mono_ms - sample->started_ms);
-    const jobq_activity entry = {.kind = JOBQ__ACTIVITY_BACKLOG,
-                                 .queue = queue->name,
-                                 .label = {"", 0},
-                                 .at_ms = store_ms / MINUTE_MS * MINUTE_MS,
-                                 .weight = 1,
-                                 .peak = sample->count.total,
-                                 .data = {"", 0}};
-    int rc;
-
-    if (entry.peak == 0 && sample->was_empty)
-        return;
-    rc = jobq__store_add_activity(store, &entry, 1);
-    for (int kind = 0; kind < JOBQ__ACTIVITY_KINDS && rc == 0; kind++)
-        rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
-}
-
-/* Counts the next page of jobs, and stores the sample after the last page. A worker with long jobs
- * gets here rarely, and would take too long to finish at one page per call. A late call therefore
- * counts for 1/200 of its delay: for example, for 300 ms after a job that took a minute. */
-static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int64_t mono_ms)
-{
-    const bool began_in_earlier_call = mono_ms > queue->sample.started_ms;
-    const int64_t late_ms = began_in_earlier_call ? mono_ms - queue->sample_due_ms : 0;
-    const int64_t end_ms = jobq__clock_mono_ms() + late_ms / SAMPLE_BUDGET_DIVISOR;
-    int rc;
-
-    do
-        rc = jobq__backlog_count_step(&queue->sample.count, store, queue->name);
-    while (rc > 0 && jobq__clock_mono_ms() < end_ms);
-    queue->sample.is_counting = rc > 0; /* more pages remain; 0 is the end, and below 0 an error */
-    if (rc == 0)
-        write_sample_and_expire(store, queue, mono_ms);
-}
-
-/* Returns when to count the next page, or when to begin the next sample if this one is finished.
- * The latest call began at `mono_ms` and took `step_us`. */
-static int64_t next_sample_ms(const backlog_sample *sample, int64_t mono_ms, int64_t step_us)
-{
-    const int64_t pause_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
-
-    if (sample->is_counting) /* the step itself and the pause after it, rounded up */
-        return mono_ms + 1 + (1 + SAMPLE_PAUSE_FACTOR) * step_us / 1000;
-    return sample->started_ms + (pause_ms > MINUTE_MS ? pause_ms : MINUTE_MS);
-}
-
 int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *store,
                                       jobq_slice queue, int64_t mono_ms)
 {
     jobq__queue_activity *state = find_or_add_queue(activity, queue);
-    struct jobq_error saved;
-    int64_t start_us, step_us;
 
     if (!state)
         return mono_ms + MINUTE_MS;
-    if (state->sample_due_ms == 0) /* the first call for this queue */
-        state->sample_due_ms = mono_ms + FIRST_SAMPLE_MS;
-    if (mono_ms < state->sample_due_ms)
-        return state->sample_due_ms;
+    if (state->backlog.due_ms == 0) /* the first call for this queue */
+        state->backlog.due_ms = mono_ms + FIRST_SAMPLE_MS;
+    if (mono_ms < state->backlog.due_ms)
+        return state->backlog.due_ms;
 
-    start_us = jobq__clock_mono_us();
-    jobq__error_save(&saved); /* a failed sample must not replace the caller's last error */
-    if (!state->sample.is_counting)
-        begin_sample(&state->sample, store, queue, mono_ms);
-    if (state->sample.is_counting)
-        continue_sample(state, store, mono_ms);
-    jobq__error_restore(&saved);
-
-    step_us = jobq__clock_mono_us() - start_us;
+    jobq__backlog_sampler_step(&state->backlog, store, queue, mono_ms);
     activity->sample_steps++;
-    state->sample.spent_us += step_us;
-    state->sample_due_ms = next_sample_ms(&state->sample, mono_ms, step_us);
-    return state->sample_due_ms;
+    return state->backlog.due_ms;
 }
 
 bool jobq__activity_has_backlog(const jobq__activity *activity, jobq_slice queue)
@@ -601,5 +394,5 @@ bool jobq__activity_has_backlog(const jobq__activity *activity, jobq_slice queue
     size_t i;
 
     return binary_search(activity->queues, activity->count, queue_name_at, queue, &i) &&
-           activity->queues[i]->sample.count.total > 0;
+           activity->queues[i]->backlog.sample.count.total > 0;
 }

@@ -29,8 +29,7 @@ typedef struct {
     int64_t sample_steps;
 
     /* Temporary memory for building the entry of a recently completed job. */
-    jobq__arena arena;
-    jobq__buf header, arguments;
+    jobq__summary_scratch scratch;
 } jobq__activity;
 
 /* Discards what is buffered, and leaves `activity` ready for reuse. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes a worker's buffered statistics to the store's activity log (activity_log.h). The entries
- * are sorted, those with the same key are merged, and the result is sent in batches of limited
- * size.
+ * Writes and expires the entries of the activity log, the store's table of statistics over time
+ * (activity_log.h). To write entries, it sorts them, merges those with the same key, and sends the
+ * result in batches of limited size.
  */
 #include "core/activity_log.h"
 
@@ -10,7 +10,7 @@
 
 #include "util/error.h"
 
-enum { ENTRIES_PER_WRITE = 256, BYTES_PER_WRITE = 512 << 10 };
+enum { ENTRIES_PER_WRITE = 256, BYTES_PER_WRITE = 512 << 10, DAY_MS = 86400000 };
 
 static int compare_entries(const void *left, const void *right)
 {
@@ -72,4 +72,38 @@ int jobq__activity_write(jobq__store *store, jobq__buf *entries)
     }
     jobq__buf_free(entries);
     return rc;
+}
+
+jobq_activity *jobq__activity_to_array(const jobq_activity_range *range, size_t *count_out)
+{
+    jobq_activity *array;
+    size_t count = 0;
+
+    for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
+        count++;
+    array = jobq_batch_alloc(range->out, (count + 1) * sizeof(*array));
+    *count_out = 0;
+    for (const jobq_activity *entry = range->entries; entry && array; entry = entry->next)
+        array[(*count_out)++] = *entry;
+    return array;
+}
+
+/* Returns the start of the oldest day whose history has not expired. */
+int64_t jobq__history_start_ms(int64_t now_ms)
+{
+    return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
+}
+
+/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. The
+ * summaries (RECENT) and their daily totals (TOTALS) have their own retention. The latest failure
+ * of a name is kept for only two periods. */
+int jobq__activity_expire(jobq__store *store, uint8_t kind, int64_t now_ms)
+{
+    jobq_activity_range kept = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
+
+    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS)
+        kept.from_ms = jobq__history_start_ms(now_ms);
+    else if (kind == JOBQ__ACTIVITY_FAILURE)
+        kept.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
+    return jobq__store_trim_activity(store, &kept);
 }

@@ -41,7 +41,7 @@ enum {
      * sums: see below. peak: the memory in KB. */
     JOBQ__ACTIVITY_USAGE = JOBQ_ACTIVITY_METRICS + 1,
 
-    /* The number of jobs and bytes in one day's JOBQ__ACTIVITY_RECENT entries (history.c). */
+    /* The number of jobs and bytes in one day's JOBQ__ACTIVITY_RECENT entries. */
     JOBQ__ACTIVITY_TOTALS,
 
     /* The last failure of one job name. Time and label are as in JOBQ__ACTIVITY_NAME.
@@ -56,6 +56,8 @@ enum {
 enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
 /* Likewise for JOBQ__ACTIVITY_USAGE: the number of measured attempts, and their CPU time. */
 enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
+/* Likewise for JOBQ__ACTIVITY_RECENT and JOBQ__ACTIVITY_TOTALS. */
+enum { JOBQ__SUM_JOBS, JOBQ__SUM_BYTES, JOBQ__SUM_REMOVED_JOBS, JOBQ__SUM_REMOVED_BYTES };
 
 /* Not every minute has a JOBQ__ACTIVITY_BACKLOG entry. Readers fill a gap of up to this many
  * minutes with the previous value. */
@@ -89,12 +91,20 @@ typedef struct {
     jobq_usage usage;                    /* CPU time and memory */
 } jobq__ended_attempt;
 
-/* ---- writing entries ------------------------------------------------------------------------- */
+/* ---- operations on entries ------------------------------------------------------------------- */
 
 /* Sorts entries in the order that jobq__store_add_activity requires. */
 void jobq__activity_sort(jobq_activity *entries, size_t count);
 /* Adds an array of entries to the store, and frees it. They may be in any order, and need not be
  * distinct. Returns 0 or an error code. */
 int jobq__activity_write(jobq__store *store, jobq__buf *entries);
+/* Copies the entries that were read to an array in range->out. Returns NULL if out of memory. */
+jobq_activity *jobq__activity_to_array(const jobq_activity_range *range, size_t *count_out);
+
+/* Returns the start of the oldest day whose completed jobs have not expired. */
+int64_t jobq__history_start_ms(int64_t now_ms);
+/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept.
+ * Returns 0 or an error code. */
+int jobq__activity_expire(jobq__store *store, uint8_t kind, int64_t now_ms);
 
 #endif

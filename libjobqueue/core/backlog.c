@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts a queue's backlog (its waiting and reserved jobs) for the statistics in activity.c.
+ * Counts a queue's backlog (its waiting and reserved jobs) for backlog_sampler.c.
  *
  * One count of a large SQL table would keep the worker from dispatching jobs, so each call counts
  * at most one full page. The backlog has four parts (JOBQ_BACKLOG_*), which are counted in turn:

@@ -8,51 +8,23 @@
  * second, oldest first, and its time is when the last one finished. It is one entry (jobq_activity)
  * of the activity log, the store's table of time series (activity_log.h).
  *
- * Functions that return an int return 0 or an error code.
+ * history_writer.h adds to the history. Functions that return an int return 0 or an error code.
  */
 #ifndef JOBQ_CORE_HISTORY_H
 #define JOBQ_CORE_HISTORY_H
 
-#include <jobqueue/sys/history.h>
+#include "core/history_totals.h"
+#include "core/summary.h"
 
-#include "core/activity_log.h"
-
-/* Returns the start of the retention period. Chunks from before that time have expired. */
-int64_t jobq__history_start_ms(int64_t now_ms);
-
-/* ---- writing --------------------------------------------------------------------------------- */
-
-/* The unwritten summaries of one queue. Zero-initialise it, and call jobq__history_add for each
- * completed job. To flush it, call jobq__history_collect and write the entries that it yields. Then
- * call jobq__history_trim and jobq__history_clear. */
-typedef struct {
-    struct jobq__chunk *oldest, *newest; /* a linked list */
-    int64_t bytes;                       /* of all chunks but the newest */
-    int64_t max_mb;                      /* the option `history_size` */
-    char max_mb_text[8];                 /* max_mb as text, stored so that readers can show it */
-    /* If summaries were dropped for lack of room, the time when the latest of those jobs ended;
-     * otherwise 0. It is stored like an eviction, so that readers know where the history begins. */
-    int64_t dropped_at_ms;
-    /* How many more bytes may be written before jobq__history_trim measures the stored history. */
-    int64_t bytes_until_trim;
-} jobq__history_buffer;
-
-/* Buffers the summary of a completed job. Nothing is recorded if memory runs out. */
-void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *summary);
-/* Converts the buffer to log entries, and appends them to the array of jobq_activity in `out`. They
- * borrow the buffer's memory. */
-void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out);
-/* Evicts the queue's oldest stored chunks if they exceed `history_size`. Measuring them takes a
- * store call, so this does nothing until `bytes_until_trim` is used up. */
-int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
-                       int64_t now_ms);
-/* Frees the buffered summaries. The buffer can be used again. */
-void jobq__history_clear(jobq__history_buffer *buffer);
+enum {
+    /* The estimated overhead of a chunk's row and indexes. It is also the unit of a chunk's
+     * `weight`, its size as the store sees it: a read or eviction takes entries until their weights
+     * add up to the requested amount. */
+    JOBQ__CHUNK_ROW_BYTES = 128,
+    JOBQ__CHUNK_KEY_BYTES = 7, /* a chunk's label is a random big-endian number, its key */
+};
 
 /* ---- reading --------------------------------------------------------------------------------- */
-
-/* Reads the size and time span of the history of `queue`, or of all queues if queue.p is NULL. */
-int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, jobq_history *out);
 
 /* Reads chunks in pages, newest first. Set the first group of fields, zero the rest, and call
  * jobq__history_read until is_at_end. Free `memory` afterwards. */
@@ -72,10 +44,6 @@ typedef struct {
 int jobq__history_read(jobq__history_reader *reader);
 /* Returns the chunk's key (>= 0), which identifies and orders the chunks of the same time. */
 int64_t jobq__chunk_key(const jobq_activity *chunk);
-/* Decodes the first summary in `data`, and advances `data` past it. The strings in *out point into
- * the data. out->queue stays empty, because only the chunk has it. Returns false at the end, or if
- * the data is damaged. */
-bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out);
 
 /* ---- deleting -------------------------------------------------------------------------------- */
 
