@@ -9,8 +9,8 @@
 #include <jobqueue/sys/view.h>
 #include <string.h>
 
-#include "api/flows/create.h"
 #include "api/flows/flows.h"
+#include "api/flows/member_job.h"
 #include "core/job/job.h"
 #include "core/job/origin.h"
 #include "orchestration/coordinator/txn/outbox.h"
@@ -64,27 +64,6 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
                                 result_out);
     jobq__txn_free(&txn);
     return release_store(job, &access, rc);
-}
-
-static bool is_named(const jobq__pair *pair, const char *key)
-{
-    return jobq__slice_equal(pair->key, jobq__slice_text(key));
-}
-
-/* Copies the job's W3C trace context to a new member, unless the member has a trace already. */
-void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message)
-{
-    for (size_t i = 0; i < message->context_count; i++)
-        if (is_named(&message->context[i], "traceparent"))
-            return;
-    for (size_t i = 0; i < job->header.context_count; i++) {
-        const jobq__pair *pair = &job->header.context[i];
-
-        if (is_named(pair, "traceparent") || is_named(pair, "tracestate"))
-            jobq_message_add_context(message, pair->key.p, pair->key.n, pair->value.p,
-                                     pair->value.n);
-    }
-    jobq__error_clear(); /* a member whose context is full goes without the trace */
 }
 
 /* Records in the new member's context that `job` has added it. If `job` has a person's data, a

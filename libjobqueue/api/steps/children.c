@@ -20,8 +20,8 @@
  */
 #include "api/steps/children.h"
 
-#include "api/flows/create.h"
 #include "api/flows/flows.h"
+#include "api/flows/member_job.h"
 #include "core/job/description.h"
 #include "driver/lane.h"
 #include "orchestration/coordinator/catch_up.h"

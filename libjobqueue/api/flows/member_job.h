@@ -3,8 +3,8 @@
  * Turns a message (a job to be pushed) into a member of a flow, that is, of a chain, batch or
  * graph. This serves the flow's creator, and running members that add further ones.
  */
-#ifndef JOBQ_API_FLOWS_CREATE_H
-#define JOBQ_API_FLOWS_CREATE_H
+#ifndef JOBQ_API_FLOWS_MEMBER_JOB_H
+#define JOBQ_API_FLOWS_MEMBER_JOB_H
 
 #include <jobqueue/job.h>
 
