@@ -19,6 +19,13 @@ int jobq__flow_not_found(jobq_slice id);
 int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
+/* Like jobq__flow_find, for a caller that knows the home queue. */
+int jobq__flow_status_read(jobq__store *store, jobq_slice home, jobq_slice id,
+                           jobq_flow_status *out);
+/* Decodes the stored summary `value`. A damaged one gives the state JOBQ_FLOW_UNREADABLE. */
+jobq_flow_status jobq__flow_status_decode(jobq_slice id, jobq_slice value, jobq_slice home);
+
+/* ---- result.c -------------------------------------------------------------------------------- */
 
 /* Reads the return value of the member named `key`, in a transaction on the home queue. `out` owns
  * the memory of *result_out. Returns 0 or an error code.
@@ -56,8 +63,11 @@ int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params u
  * of child jobs that it had started. Returns 0 or an error code. */
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id);
 
-/* ---- health.c -------------------------------------------------------------------------------- */
+/* ---- expired.c ------------------------------------------------------------------------------- */
 
+/* Returns the id of the flow in txn->queue whose deletion is most overdue, or a NULL slice if none
+ * is overdue by at least `margin_ms`. */
+jobq_slice jobq__flow_find_expired(jobq__txn *txn, int64_t margin_ms);
 /* Deletes the expired flows that no worker has deleted. Returns 0 or an error code. */
 int jobq__flows_prune(jobq__store *store);
 

@@ -1,58 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the flows (chains, batches and graphs) that need attention, for "jobqueue doctor": those
- * that are stalled, unreadable or overdue for deletion. jobq__flows_prune deletes the last kind.
+ * Reports the flows (chains, batches and graphs) that need attention, for "jobqueue doctor". A
+ * flow's state is in a "summary" record, which is stored with its "home" queue.
+ * jobq_queue_check_flows runs three checks on each such queue:
  *
- * A flow's state is in a "summary" record, which is stored with its "home" queue. The flow advances
- * when workers process the events (such as "job done") and timers of the queues that it uses. An
- * unfinished flow that has not changed for IDLE_MS is stalled in these cases:
+ * - check_unfinished finds flows that have not changed for IDLE_MS and that nothing will advance.
+ * - check_damaged finds flows with a record that a worker could not decode.
+ * - check_expired finds a flow that is overdue for deletion.
  *
- * 1. One of its queues has unprocessed events and no worker.
- * 2. Its queues have no jobs, and one of them has a due timer and no worker.
- * 3. Its queues have no jobs, events or due timers, so nothing could advance it.
- *
- * Only the queues are examined, so the cost does not depend on the number of jobs.
- *
- * Records are read through a jobq__txn, which keeps the first error: jobq__txn_fail stores a
- * negative result in txn->error, and later reads find nothing. The error is reported at the end.
+ * Records are read through a jobq__txn, which keeps the first error. It is reported at the end.
  */
 #include <stdarg.h>
 
 #include "api/flows/flows.h"
-#include "core/workers.h"
-#include "orchestration/coordinator/catch_up.h"
+#include "api/flows/stalled.h"
 #include "orchestration/coordinator/txn/index.h"
-#include "orchestration/flows/tasks.h"
 #include "util/error.h"
 #include "util/str.h"
 
 enum {
-    MAX_FLOWS = 500,  /* examined per queue */
-    MAX_TIMERS = 100, /* examined per queue */
-    IDLE_MS = 60000,
-    SOON_MS = 1000,  /* a timer this close counts as due */
-    PRUNE_MS = 60000 /* the time limit for pruning one queue */
+    MAX_FLOWS = 500, /* examined per queue */
+    IDLE_MS = 60000
 };
-
-typedef struct queue_state {
-    struct queue_state *next;
-    jobq_slice name;
-    bool is_served;  /* it has a live worker */
-    bool has_jobs;   /* waiting or reserved ones */
-    bool has_events; /* unprocessed ones */
-    bool is_due;     /* a timer is due, or a message for another queue is unsent */
-} queue_state;
-
-typedef struct {
-    bool has_any; /* waiting or reserved */
-    bool has_reserved;
-} job_presence;
 
 /* The check of one home queue. */
 typedef struct {
     jobq__txn txn;
-    const jobq_workers *workers;
-    queue_state *queues; /* a cache of the queues that have been read */
     void (*found)(void *user_data, const jobq_finding *finding);
     void *user_data;
     int problems;
@@ -96,118 +69,7 @@ static jobq_kv_range read_ids(jobq__txn *txn, jobq__key_kind kind)
     return page;
 }
 
-/* ---- stalled flows --------------------------------------------------------------------------- */
-
-static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
-{
-    jobq_list_params list = {
-        .queue = queue, .state = (uint8_t)state, .limit = 1, .keys_only = true, .out = &txn->batch};
-
-    if (!txn->error)
-        jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
-    return list.last.p != NULL;
-}
-
-/* Finds out whether the queue has jobs. Asking for one job of each state is cheap, but misses a job
- * that goes from ready to reserved in between. A queue that seems empty is therefore counted. */
-static job_presence probe_jobs(jobq__txn *txn, jobq_slice queue)
-{
-    jobq_counts counts = {0};
-
-    if (has_job(txn, queue, JOBQ_RESERVED))
-        return (job_presence){.has_any = true, .has_reserved = true};
-    if (has_job(txn, queue, JOBQ_READY) || has_job(txn, queue, JOBQ_DELAYED) ||
-        has_job(txn, queue, JOBQ_BLOCKED))
-        return (job_presence){.has_any = true};
-
-    if (!txn->error)
-        jobq__txn_fail(txn, jobq__store_counts(txn->store, queue, &counts));
-    return (job_presence){
-        .has_any = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
-        .has_reserved = counts.reserved > 0,
-    };
-}
-
-/* Returns NULL after an error. The events are read after the jobs, so that a job which ends in
- * between is seen either as a job or as its "job done" event. */
-static queue_state *read_queue_state(jobq__txn *txn, const jobq_workers *workers, jobq_slice name)
-{
-    const job_presence jobs = probe_jobs(txn, name);
-    jobq_kv_read events = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
-    queue_state *state;
-
-    if (!txn->error)
-        jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &events));
-    state = txn->error ? NULL : jobq__txn_alloc(txn, sizeof(*state));
-    if (!state)
-        return NULL;
-
-    *state = (queue_state){
-        .name = name,
-        .is_served = jobq__is_served(workers, name, jobs.has_reserved),
-        .has_jobs = jobs.has_any,
-        .has_events = events.entry_count > 0,
-        .is_due = events.wake_at_ms > 0 && events.wake_at_ms <= events.now_ms + SOON_MS,
-    };
-    return state;
-}
-
-/* Like read_queue_state, but reads each queue only once. */
-static const queue_state *cached_queue_state(health_check *check, jobq_slice name)
-{
-    queue_state *state;
-
-    for (const queue_state *cached = check->queues; cached; cached = cached->next)
-        if (jobq__slice_equal(cached->name, name))
-            return cached;
-    if (check->txn.error)
-        return NULL;
-
-    state = read_queue_state(&check->txn, check->workers, name);
-    if (state) {
-        state->next = check->queues;
-        check->queues = state;
-    }
-    return state;
-}
-
-/* Looks for the three cases of the file's header in the home queue and the queues of the flow's
- * jobs. If the flow is stalled, *waits_for_out is the queue that needs a worker, or a NULL slice in
- * case 3. */
-static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
-                       jobq_slice *waits_for_out)
-{
-    jobq_slice name = check->txn.queue, remaining_names = summary->queues;
-    jobq_slice unserved_due_queue = {0};
-    bool has_jobs = false, has_pending_work = false;
-
-    *waits_for_out = jobq__slice(NULL, 0);
-    do {
-        const queue_state *state = cached_queue_state(check, name);
-
-        if (!state)
-            return false;
-        if (!state->is_served && state->has_events) { /* case 1 */
-            *waits_for_out = name;
-            return true;
-        }
-        if (!state->is_served && state->is_due)
-            unserved_due_queue = name;
-        has_jobs |= state->has_jobs;
-        has_pending_work |= state->has_events || state->is_due;
-    } while (jobq__flow_next_queue(&remaining_names, &name));
-
-    if (has_jobs)
-        return false;
-    if (unserved_due_queue.p) { /* case 2 */
-        *waits_for_out = unserved_due_queue;
-        return true;
-    }
-    /* Case 3. Until a flow is sealed, its creator can still advance it by adding jobs. */
-    return !has_pending_work && summary->is_sealed;
-}
-
-/* A flow that seems stalled. `waits_for` is from is_stalled. */
+/* A flow that seems stalled. `waits_for` is the queue that needs a worker, if any. */
 typedef struct {
     jobq_slice id, waits_for;
     int64_t changed_at_ms;
@@ -242,9 +104,10 @@ static void report_unchanged(health_check *check, const suspect *suspects, size_
     jobq__txn_free(&again);
 }
 
-static void check_unfinished(health_check *check)
+static void check_unfinished(health_check *check, const jobq_workers *workers)
 {
     jobq__txn *txn = &check->txn;
+    jobq__stall_check stalls = {.txn = txn, .workers = workers};
     const jobq_kv_range page = read_ids(txn, JOBQ__KEY_UNFINISHED_FLOW);
     suspect *suspects = jobq__txn_alloc(txn, page.count * sizeof(*suspects));
     size_t count = 0;
@@ -262,7 +125,7 @@ static void check_unfinished(health_check *check)
             const bool is_idle =
                 summary.finished_at_ms == 0 && txn->now_ms - active_at_ms > IDLE_MS;
 
-            if (is_idle && is_stalled(check, &summary, &waits_for))
+            if (is_idle && jobq__flow_is_stalled(&stalls, &summary, &waits_for))
                 suspects[count++] = (suspect){id, waits_for, summary.changed_at_ms};
         } else if (jobq__flow_exists(txn, id)) {
             report(check, JOBQ_FINDING_PROBLEM, id, "upgrade, or cancel the flow",
@@ -272,8 +135,6 @@ static void check_unfinished(health_check *check)
     if (count > 0)
         report_unchanged(check, suspects, count);
 }
-
-/* ---- damaged and expired flows --------------------------------------------------------------- */
 
 /* A worker that cannot decode one of a flow's records writes a DAMAGED_FLOW key, whose value says
  * which record it was. This reports each such key. */
@@ -292,51 +153,14 @@ static void check_damaged(health_check *check)
     }
 }
 
-/* Returns the id of the flow whose deletion is most overdue, or a NULL slice if none is overdue by
- * at least `margin_ms`. */
-static jobq_slice find_expired(jobq__txn *txn, int64_t margin_ms)
-{
-    jobq_kv_range range = jobq__timers_range(txn, MAX_TIMERS);
-    jobq__timer timer;
-
-    jobq__txn_next_page(txn, &range);
-    for (size_t i = 0; i < range.count; i++)
-        if (jobq__timer_decode(range.items[i], &timer) && timer.at_ms <= txn->now_ms - margin_ms &&
-            jobq__flow_deleted_by(&timer).p)
-            return jobq__flow_deleted_by(&timer);
-    return jobq__slice(NULL, 0);
-}
-
 static void check_expired(health_check *check)
 {
-    const jobq_slice id = find_expired(&check->txn, IDLE_MS);
+    const jobq_slice id = jobq__flow_find_expired(&check->txn, IDLE_MS);
 
     if (id.p)
         report(check, JOBQ_FINDING_NOTE, id, "start a worker for this queue",
                "has expired, but no worker has deleted it");
 }
-
-/* A timer deletes each expired flow, but only workers fire timers. Where such a timer is overdue,
- * this processes the queue's events and timers as a worker would. */
-int jobq__flows_prune(jobq__store *store)
-{
-    jobq_batch homes = {0};
-    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &homes);
-
-    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
-        jobq__txn txn;
-
-        jobq__txn_init(&txn, store, home->queue);
-        if (find_expired(&txn, /* margin_ms */ 0).p)
-            jobq__coordinator_catch_up(store, home->queue, PRUNE_MS);
-        rc = txn.error;
-        jobq__txn_free(&txn);
-    }
-    jobq__batch_free(&homes);
-    return rc;
-}
-
-/* ---- entry point ----------------------------------------------------------------------------- */
 
 /* Reports the last error as a finding, so that one unreadable queue does not hide the others.
  * If even the store's clock cannot be read, the whole store is down, and this returns that
@@ -374,10 +198,10 @@ int jobq_queue_check_flows(jobq_queue *queue,
     if (rc == 0 && homes.first)
         rc = jobq_queue_workers(queue, &workers);
     for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
-        health_check check = {.workers = workers, .found = found, .user_data = user_data};
+        health_check check = {.found = found, .user_data = user_data};
 
         jobq__txn_init(&check.txn, queue->store, home->queue);
-        check_unfinished(&check);
+        check_unfinished(&check, workers);
         check_damaged(&check);
         check_expired(&check);
         if (check.txn.error)

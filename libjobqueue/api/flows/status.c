@@ -1,28 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds, lists and waits for flows, and reads their results. A flow is a chain, batch or graph of
- * jobs, which are its "members".
+ * Finds a flow by its id, and reports its progress. A flow is a chain, batch or graph of jobs,
+ * which are its "members".
  *
  * A flow's state and counters are in its "summary". That record is in the key-value map of its
  * "home" queue, the queue of its first member. The flow's id contains a hash of that queue's name.
  *
- * A jobq__txn is a transaction on one queue's map, which this file only reads. A failed read leaves
- * its error code in txn.error.
+ * The map is read through a jobq__txn. A failed read leaves its error code in txn.error.
  */
-#include <string.h>
-
 #include "api/flows/flows.h"
-#include "core/job/result.h"
-#include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
-#include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
 #include "util/str.h"
-
-enum { MAX_LIST = 1000, MAX_KEY_BYTES = 255, MIN_POLL_MS = 5, MAX_POLL_MS = 250 };
-
-/* ---- status ---------------------------------------------------------------------------------- */
 
 const char *jobq_flow_kind_name(jobq_flow_kind kind)
 {
@@ -74,8 +63,7 @@ static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, j
     return status;
 }
 
-/* Decodes the stored summary `value`. A damaged one gives the state JOBQ_FLOW_UNREADABLE. */
-static jobq_flow_status decode_status(jobq_slice id, jobq_slice value, jobq_slice home)
+jobq_flow_status jobq__flow_status_decode(jobq_slice id, jobq_slice value, jobq_slice home)
 {
     jobq__flow_summary summary;
 
@@ -104,7 +92,8 @@ int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out)
     return txn->error ? txn->error : jobq__flow_not_found(id);
 }
 
-static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_flow_status *out)
+int jobq__flow_status_read(jobq__store *store, jobq_slice home, jobq_slice id,
+                           jobq_flow_status *out)
 {
     jobq_slice value;
     jobq__txn txn;
@@ -113,7 +102,7 @@ static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_
     jobq__txn_init(&txn, store, home);
     value = jobq__txn_get(&txn, jobq__flow_summary_key(&txn, id));
     if (value.p)
-        *out = decode_status(id, value, home);
+        *out = jobq__flow_status_decode(id, value, home);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(id);
     jobq__txn_free(&txn);
@@ -130,7 +119,7 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
     for (const jobq_record *listed = queues.first; listed && rc == JOBQ_ENOTFOUND;
          listed = listed->next)
         if (jobq__flow_may_be_in(id, listed->queue))
-            rc = read_status(store, listed->queue, id, out);
+            rc = jobq__flow_status_read(store, listed->queue, id, out);
     jobq__batch_free(&queues);
     return rc;
 }
@@ -143,7 +132,7 @@ int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out)
     if (!jobq_id_is_flow(id.p, id.n))
         return jobq__flow_not_found(id.p ? id : jobq__slice_text(""));
     if (jobq__flow_may_be_in(id, default_queue))
-        rc = read_status(queue->store, default_queue, id, out);
+        rc = jobq__flow_status_read(queue->store, default_queue, id, out);
     if (rc == JOBQ_ENOTFOUND)
         rc = search_queues(queue->store, id, out);
     if (rc == 0)
@@ -157,303 +146,4 @@ int jobq_queue_find_flow(jobq_queue *queue, const char *id, size_t n, jobq_flow_
     if (!queue || !status_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and status_out must not be NULL");
     return jobq__flow_find(queue, jobq__slice(id, n), status_out);
-}
-
-/* ---- listing --------------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq_flow_status *items; /* newest first */
-    size_t count, limit;
-    const char *after; /* the last id of the previous page, or NULL */
-} flow_list;
-
-/* Inserts a flow by its id, which sorts by creation time. A full list drops its oldest flow. */
-static void insert_sorted(flow_list *list, const jobq_flow_status *status)
-{
-    size_t i = list->count;
-
-    while (i > 0 && strcmp(list->items[i - 1].id, status->id) < 0)
-        i--;
-    if (i == list->limit)
-        return;
-    if (list->count < list->limit)
-        list->count++;
-    memmove(&list->items[i + 1], &list->items[i], (list->count - i - 1) * sizeof(*status));
-    list->items[i] = *status;
-}
-
-/* Returns the smallest key that sorts after the flow's summary key, by appending a zero byte. */
-static jobq_slice key_after_flow(jobq__txn *txn, const char *id)
-{
-    const jobq_slice key = jobq__flow_summary_key(txn, jobq__slice_text(id));
-    jobq__buf *next = jobq__txn_encoder(txn);
-
-    jobq__buf_add(next, key.p, key.n);
-    jobq__buf_addc(next, '\0');
-    return jobq__txn_encoded(txn);
-}
-
-/* Merges one page of the queue's flows into the list. The keys of all summaries have the prefix
- * JOBQ__KEY_FLOW, and sort newest first. */
-static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
-{
-    char id[JOBQ_FLOW_ID_SIZE];
-    jobq_kv_range range;
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, store, name);
-    range = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, JOBQ__KEY_FLOW, jobq__slice(NULL, 0)),
-                                   list->limit);
-    if (list->after)
-        range.from = key_after_flow(&txn, list->after);
-    jobq__txn_prefetch_range(&txn, &range);
-    rc = jobq__txn_fetch(&txn);
-    for (size_t i = 0; i < range.count; i++) {
-        if (jobq__flow_id_of_summary_key(range.items[i].key, id)) {
-            const jobq_flow_status status =
-                decode_status(jobq__slice_text(id), range.items[i].value, name);
-
-            insert_sorted(list, &status);
-        }
-    }
-    jobq__txn_free(&txn);
-    return rc;
-}
-
-static int list_all_queues(jobq__store *store, flow_list *list)
-{
-    jobq_batch queues = {0};
-    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
-
-    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
-        rc = list_queue(store, listed->queue, list);
-    jobq__batch_free(&queues);
-    return rc;
-}
-
-int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, size_t limit,
-                     jobq_flow_status *list_out)
-{
-    flow_list list = {.items = list_out, .limit = limit, .after = after};
-    int rc;
-
-    jobq__error_clear();
-    if (!queue || !list_out)
-        return jobq__error_set(JOBQ_EINVAL, "queue and list_out must not be NULL");
-    if (limit < 1 || limit > MAX_LIST)
-        return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
-                                   (ptrdiff_t)limit);
-    if (after && !jobq_id_is_flow(after, strlen(after)))
-        return jobq__error_invalid("after", "after must be the id of a flow, got \"%.128s\"",
-                                   after);
-    if (name) {
-        rc = jobq__check_queue(name, strlen(name));
-        if (rc < 0)
-            return rc;
-    }
-
-    rc = name ? list_queue(queue->store, jobq__slice_text(name), &list)
-              : list_all_queues(queue->store, &list);
-    return rc < 0 ? jobq__count_if_failed(queue, rc) : (int)list.count;
-}
-
-/* ---- waiting --------------------------------------------------------------------------------- */
-
-/* Refreshes *status until the flow has finished. It polls, because the store does not announce such
- * changes. Returns 0, an error code, or JOBQ_EPENDING at `until_ms` on the monotonic clock. */
-static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *status)
-{
-    const jobq_flow_status found = *status; /* a copy, because each read overwrites *status */
-    const jobq_slice home = jobq__slice_text(found.queue), id = jobq__slice_text(found.id);
-    int64_t pause_ms = MIN_POLL_MS;
-    int rc = 0;
-
-    /* The caller may have just retried the failed member. The summary still says "failed" until
-     * the queue's pending flow events have been applied, so apply them and read it again. */
-    if (status->state == JOBQ_FLOW_FAILED) {
-        jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
-        rc = read_status(store, home, id, status);
-    }
-    while (rc == 0 && status->finished_at_ms == 0) {
-        const int64_t left_ms = until_ms - jobq__clock_mono_ms();
-
-        if (left_ms <= 0)
-            return JOBQ_EPENDING;
-        if (jobq__fd_wait(/* only sleep */ -1, pause_ms < left_ms ? pause_ms : left_ms) < 0)
-            return jobq__error_set(JOBQ_EINTR, "the wait for flow \"%s\" was interrupted",
-                                   found.id);
-        pause_ms = 2 * pause_ms < MAX_POLL_MS ? 2 * pause_ms : MAX_POLL_MS;
-        rc = read_status(store, home, id, status);
-    }
-    return rc;
-}
-
-int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
-                         jobq_flow_status *status_out)
-{
-    const int64_t started_ms = jobq__clock_mono_ms();
-    jobq_flow_status status = {0};
-    int rc;
-
-    jobq__error_clear();
-    if (!queue || !status_out)
-        return jobq__error_set(JOBQ_EINVAL, "queue and status_out must not be NULL");
-    if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
-                                   (long long)timeout_ms);
-    rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
-    rc = rc < 0 ? rc : poll_flow(queue->store, started_ms + timeout_ms, &status);
-    if (rc == JOBQ_EPENDING) {
-        jobq__error_set_subject(rc, id, n, "flow \"%s\" did not finish within %.10g s", status.id,
-                                (double)timeout_ms / 1000);
-        return jobq__error_mark_retryable(/* native code */ 0);
-    }
-    if (rc < 0)
-        return rc;
-
-    *status_out = status;
-    if (status.state == JOBQ_FLOW_DONE)
-        return 0;
-    return jobq__error_set_subject(
-        JOBQ_EDEAD, id, n, "flow \"%s\" %s%s: %lld done, %lld failed, %lld skipped", status.id,
-        status.state == JOBQ_FLOW_FAILED ? "" : "was ", jobq_flow_state_name(status.state),
-        (long long)status.done, (long long)status.failed, (long long)status.skipped);
-}
-
-/* ---- results --------------------------------------------------------------------------------- */
-
-/* Whether `key` names a member of a batch. Such a key is a position without leading zeros: "3" for
- * an original member, or "#3" for one that was added later. */
-static bool is_batch_member(const jobq__flow_summary *summary, const char *key)
-{
-    const bool is_added = key[0] == '#';
-    const char *digits = key + is_added;
-    int64_t position;
-
-    if (summary->kind != JOBQ_FLOW_BATCH || !jobq__str_int(digits, strlen(digits), &position))
-        return false;
-    if (digits[0] == '-' || (digits[0] == '0' && digits[1]))
-        return false;
-    return position < (is_added ? summary->added : summary->created);
-}
-
-static int fail_result(int code, jobq_slice id, const char *key, const char *problem,
-                       const char *detail)
-{
-    return jobq__error_set_subject(code, key, strlen(key),
-                                   "member \"%.300s\" of flow \"%.*s\" %s%s", key, (int)id.n,
-                                   (const char *)id.p, problem, detail);
-}
-
-/* Converts a member's stored result into *result_out, whose memory `out` owns. `value` may instead
- * be a marker that says why there is no result, which gives an error. No value means a null
- * result. */
-static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_batch *out,
-                         jobq_flow_result *result_out)
-{
-    jobq__stored_result stored = {0};
-
-    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_FAILED)))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "has failed, so it has no result", "");
-    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "was skipped, so it has no result", "");
-    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_ERASED)))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "was deleted with its result", "");
-    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
-        return fail_result(JOBQ_EPAYLOAD, id, key,
-                           "has a result that is damaged or was written by a later version", "");
-    if (value.p && !jobq__stored_result_read(value, &out->arena, &stored))
-        return fail_result(JOBQ_EPAYLOAD, id, key, "is done, but its result was not recorded", "");
-    if (stored.error.p)
-        return fail_result(JOBQ_EPAYLOAD, id, key,
-                           "is done, but its result could not be stored: ", stored.error.p);
-    if (stored.body.p)
-        *result_out = (jobq_flow_result){stored.body.p, stored.body.n, stored.format};
-    else
-        *result_out = (jobq_flow_result){JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
-    return 0;
-}
-
-/* Returns the map key under which the result of the member named `key` is stored. */
-static jobq_slice result_location(jobq__txn *txn, jobq_slice id, const char *key)
-{
-    return jobq__member_result_key(txn, id, jobq__slice_text(key), /* index, unused */ 0);
-}
-
-static int read_member_result(jobq__txn *txn, jobq_slice id, const jobq__flow_summary *summary,
-                              const char *key, jobq_batch *out, jobq_flow_result *result_out)
-{
-    const jobq_slice value = jobq__member_result_get(txn, result_location(txn, id, key));
-
-    if (txn->error)
-        return txn->error;
-    /* A batch does not store null results, so a missing value is no error for its members. */
-    if (!value.p && !is_batch_member(summary, key))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
-    return decode_result(id, key, value, out, result_out);
-}
-
-/* Reads a chain's result when no member was named. The member at index 3 gets the result of member
- * 2. A reader that is not one of the chain's original members gets the last member's result. */
-static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, jobq_batch *out,
-                                jobq_flow_result *result_out)
-{
-    const bool is_original_member = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
-    jobq__flow_summary summary;
-    int64_t position;
-    char key[24];
-    int rc;
-
-    if (is_original_member) /* read the result in the same round trip as the summary */
-        jobq__txn_prefetch(txn, jobq__member_result_key(txn, id, jobq__slice(NULL, 0), reader - 1));
-    rc = jobq__flow_load(txn, id, &summary);
-    if (rc < 0)
-        return rc;
-
-    position = (is_original_member ? reader : summary.created) - 1;
-    if (summary.kind != JOBQ_FLOW_CHAIN || position < 0)
-        return jobq__error_invalid("key", "the key of a member is required, except for the "
-                                          "previous member of a chain");
-    jobq__format(key, sizeof(key), "%lld", (long long)position);
-    return read_member_result(txn, id, &summary, key, out, result_out);
-}
-
-/* `reader` is the index of the member that asks, or -1 for a caller outside the flow. */
-int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
-                           jobq_batch *out, jobq_flow_result *result_out)
-{
-    jobq__flow_summary summary;
-    int rc;
-
-    if (!key)
-        return read_previous_result(txn, id, reader, out, result_out);
-    if (strlen(key) > MAX_KEY_BYTES)
-        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
-
-    /* Read the result in the same round trip as the summary. */
-    jobq__txn_prefetch(txn, result_location(txn, id, key));
-    rc = jobq__flow_load(txn, id, &summary);
-    return rc < 0 ? rc : read_member_result(txn, id, &summary, key, out, result_out);
-}
-
-int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n, const char *key,
-                           jobq_flow_result *result_out)
-{
-    jobq_flow_status status = {0};
-    jobq__txn txn;
-    int rc;
-
-    jobq__error_clear();
-    if (!queue || !result_out)
-        return jobq__error_set(JOBQ_EINVAL, "queue and result_out must not be NULL");
-    rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
-    if (rc < 0)
-        return rc;
-    jobq__batch_reset(&queue->batch);
-    jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
-    rc = jobq__flow_read_result(&txn, jobq__slice(id, n), key, /* reader */ -1, &queue->batch,
-                                result_out);
-    jobq__txn_free(&txn);
-    return jobq__count_if_failed(queue, rc);
 }
