@@ -15,7 +15,7 @@
 #include "api/admin/list.h"
 #include "api/admin/restarts.h"
 #include "api/flows/flows.h"
-#include "api/limits/change.h"
+#include "api/limits/pause.h"
 #include "core/pauses.h"
 #include "core/queue.h"
 #include "orchestration/cancel.h"

@@ -1,63 +1,44 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates, sets and removes concurrency limits, rate limits, and pauses of selected jobs. Each is
- * stored as a "rule" (rules.h), with an "attribution" that says who set it and why. Its "subject"
- * says which jobs of the queue it covers: a group (a label given at the push, such as "tenant-7"),
- * a prefix of groups ("tenant-*"), a job name, a tag or an argument.
+ * Stores or removes one "rule" of a queue: a limit, or a pause of some jobs. Its "subject" says
+ * which jobs it covers, such as a job name or a group (a label like "tenant-7"). add_writes has the
+ * steps:
  *
- * The limit of a single group has a key of its own. All other rules of a queue are in one sorted
- * record, the "shared rules".
+ * 1. Replace the stored rule. The limit of a single group has a key of its own. All other rules of
+ *    a queue are in one sorted record, the "shared rules".
+ * 2. For a new limit, revoke "admissions": jobs that the old limits have let through, but that have
+ *    not started, must wait again.
+ * 3. Notify the workers.
  *
- * A job is "admitted" when its limits let it become ready. A new limit revokes the admissions of
- * jobs that are still ready, so that it also applies to them.
- *
- * A transaction (jobq__txn) remembers its first error and is then not committed, so the functions
- * that take one need not check each call. store_change shows the sequence of a change.
+ * A jobq__txn is a transaction on one queue. It keeps its first error in `error`, and later reads
+ * and writes do nothing, so not every call is checked.
  */
 #include "api/limits/change.h"
 
-#include <jobqueue/limits.h>
 #include <string.h>
 
 #include "core/attribution.h"
-#include "core/job/job.h"
-#include "core/queue.h"
 #include "orchestration/coordinator/txn/aside_retry.h"
-#include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/changes.h"
 #include "orchestration/limits/revoke.h"
-#include "orchestration/limits/rules.h"
 #include "orchestration/limits/state.h"
-#include "payload/arguments.h"
 #include "util/error.h"
-#include "util/str.h"
 
 /* Bounds the transactions in which one call revokes admissions. Under a generous limit, workers may
  * admit jobs again just as fast, and the call would never end. */
 enum { MAX_REVOCATION_PAGES = 20 };
 
-typedef struct {
-    /* The subject is NULL for the queue's own limit. An empty rule removes the stored one. */
-    jobq__shared_rule item;
-    jobq_attribution attribution;
-    bool is_pause;
-    bool is_throttle;         /* a pause that a handler has requested with throttle() */
-    int64_t ttl_ms;           /* of a pause that has an end */
-    bool changed;             /* output: the store had a different rule */
-    bool has_more_admissions; /* output: more admissions may remain to be revoked */
-} rule_change;
-
-static bool is_removal(const rule_change *change)
+static bool is_removal(const jobq__rule_change *change)
 {
     return jobq__rule_is_empty(&change->item.rule);
 }
 
-static bool is_queue_limit(const rule_change *change)
+static bool is_queue_limit(const jobq__rule_change *change)
 {
     return change->item.kind == JOBQ__BY_GROUP && !change->item.subject.p;
 }
 
-static bool is_single_group_limit(const rule_change *change)
+static bool is_single_group_limit(const jobq__rule_change *change)
 {
     return change->item.kind == JOBQ__BY_GROUP && change->item.subject.p && !change->is_pause;
 }
@@ -67,118 +48,9 @@ static bool is_pause(const jobq__rule *rule)
     return rule->paused_until_ms > 0;
 }
 
-static bool is_prefix(jobq_slice group)
-{
-    return group.n > 0 && ((const char *)group.p)[group.n - 1] == '*';
-}
-
-/* ---- validation ------------------------------------------------------------------------------ */
-
-static int check_group(jobq_slice group)
-{
-    const size_t name_size = is_prefix(group) ? group.n - 1 : group.n;
-    const bool is_all_groups = is_prefix(group) && name_size == 0;
-    char printable[JOBQ_GROUP_MAX + 16];
-
-    if (!group.p || is_all_groups || jobq__check_group(group.p, name_size) == 0)
-        return 0;
-    jobq__str_one_line(printable, sizeof(printable), group.p, group.n);
-    return jobq__error_invalid("group",
-                               "group must be a name (" JOBQ__GROUP_FORMAT
-                               ") or a prefix followed by *, got \"%s\"",
-                               printable);
-}
-
-static jobq__rule_kind kind_of(jobq_selector jobs)
-{
-    if (jobs.name)
-        return JOBQ__BY_NAME;
-    if (jobs.tag)
-        return JOBQ__BY_TAG;
-    return jobs.arg ? JOBQ__BY_ARGUMENT : JOBQ__BY_GROUP;
-}
-
-static const char *subject_of(jobq_selector jobs)
-{
-    if (jobs.name)
-        return jobq_display_name(jobs.name);
-    if (jobs.tag)
-        return jobs.tag;
-    return jobs.arg ? jobs.arg : jobs.group;
-}
-
-/* Validates the queue's name and the selector, and sets out->kind and out->subject. An empty
- * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. */
-static int read_selector(const char *queue, size_t n, jobq_selector jobs, jobq__shared_rule *out)
-{
-    jobq__error_clear();
-    if (!queue)
-        return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
-    if (jobq__check_queue(queue, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
-        (jobs.name && jobq__check_name(jobs.name, strlen(jobs.name)) < 0) ||
-        (jobs.arg && jobq__check_argument_selector(jobs.arg) < 0))
-        return JOBQ_EINVAL;
-    if (!!jobs.group + !!jobs.name + !!jobs.tag + !!jobs.arg > 1)
-        return jobq__error_invalid("group",
-                                   "select either a group, a job name, a tag or an argument");
-    if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
-        return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
-
-    out->kind = kind_of(jobs);
-    out->subject = jobq__slice_text(subject_of(jobs));
-    if (jobs.group && is_prefix(out->subject)) {
-        out->kind = JOBQ__BY_PREFIX;
-        out->subject.n--; /* a prefix is stored without its "*" */
-    }
-    return 0;
-}
-
-/* `problem` completes the sentence that starts with the option's name. */
-static int reject_option(const jobq_conf *options, const char *option, const char *problem)
-{
-    char name[JOBQ__OPTION_NAME_SIZE];
-
-    jobq__conf_format_name(options, option, name, sizeof(name));
-    return jobq__error_invalid(name, "option \"%s\" %s", name, problem);
-}
-
-static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, const char *group)
-{
-    const jobq__rule *rule = &item->rule;
-
-    if (jobq__conf_is_set(options, per_ms) && !rule->rate)
-        return reject_option(options, "per", "requires a rate");
-    if (jobq__rule_is_empty(rule))
-        return jobq__error_invalid("options", "a limit must set at least one of concurrency, rate, "
-                                              "weight and ordered");
-    if (!group && (rule->weight || rule->ordered == JOBQ__ORDERED_YES))
-        return reject_option(options, rule->weight ? "weight" : "ordered",
-                             "applies to groups, so it requires a group or a prefix such as \"*\"");
-    if (rule->ordered == JOBQ__ORDERED_YES && rule->concurrency > 1)
-        return reject_option(options, "ordered",
-                             "runs one job at a time, so the concurrency must be 1 or omitted");
-    return 0;
-}
-
-static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
-{
-    const jobq__settings *settings = &options->s;
-    jobq__rule rule = {.concurrency = settings->concurrency,
-                       .rate = settings->rate,
-                       .per_ms = settings->rate ? settings->per_ms : 0,
-                       .weight = jobq__conf_is_set(options, weight) ? settings->weight : 0};
-
-    /* An explicit false is stored only for groups. It exempts "tenant-7" from an ordered "*". */
-    if (settings->ordered || (group && jobq__conf_is_set(options, ordered)))
-        rule.ordered = settings->ordered ? JOBQ__ORDERED_YES : JOBQ__ORDERED_NO;
-    return rule;
-}
-
-/* ---- storing --------------------------------------------------------------------------------- */
-
 /* Compares a stored rule with the changed one, like strcmp. The shared rules are sorted with pauses
  * before limits, then by kind, then by subject. */
-static int compare_with_change(const jobq__shared_rule *item, const rule_change *change)
+static int compare_with_change(const jobq__shared_rule *item, const jobq__rule_change *change)
 {
     if (is_pause(&item->rule) != change->is_pause)
         return change->is_pause ? 1 : -1;
@@ -195,7 +67,7 @@ static bool is_same_limit(const jobq__rule *a, const jobq__rule *b)
 
 /* Returns the rule that replaces `old`, which is empty if there was none. If the same limit is set
  * again without a new note, this returns `old` itself, so that nothing is written. */
-static jobq__rule make_rule(jobq__txn *txn, const rule_change *change, jobq__rule old)
+static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, jobq__rule old)
 {
     const jobq_slice note = jobq__slice_text(change->attribution.note);
     const jobq_slice old_note = jobq__slice_text(jobq__attribution_decode(old.attribution).note);
@@ -213,7 +85,7 @@ static jobq__rule make_rule(jobq__txn *txn, const rule_change *change, jobq__rul
     return rule;
 }
 
-static int max_rules(const rule_change *change)
+static int max_rules(const jobq__rule_change *change)
 {
     if (change->is_throttle) /* handlers must leave room for an operator's pauses */
         return JOBQ__MAX_PAUSES / 2;
@@ -222,7 +94,7 @@ static int max_rules(const rule_change *change)
 
 /* Returns 0 if the queue may have one more pause or limit, whichever the change adds. */
 static int check_room(const jobq__txn *txn, const jobq__shared_rules *rules,
-                      const rule_change *change)
+                      const jobq__rule_change *change)
 {
     const int max = max_rules(change);
     int same_type_count = 0;
@@ -256,7 +128,7 @@ static void insert_rule_at(jobq__shared_rules *rules, size_t index, jobq__shared
 }
 
 /* Removes the subject's old rule from the sorted array, and inserts the new one if there is one. */
-static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
+static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const jobq__rule_change *change)
 {
     jobq__shared_rule item = change->item;
     jobq__rule old = {0};
@@ -283,7 +155,7 @@ static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_c
     insert_rule_at(rules, index, item);
 }
 
-static void change_shared_rules(jobq__txn *txn, const rule_change *change)
+static void change_shared_rules(jobq__txn *txn, const jobq__rule_change *change)
 {
     const bool removes_queue_limit = is_queue_limit(change) && is_removal(change);
     jobq__shared_rules rules;
@@ -303,7 +175,7 @@ static void change_shared_rules(jobq__txn *txn, const rule_change *change)
     jobq__shared_rules_save(txn, &rules);
 }
 
-static void change_single_group_limit(jobq__txn *txn, const rule_change *change)
+static void change_single_group_limit(jobq__txn *txn, const jobq__rule_change *change)
 {
     const jobq_slice group = change->item.subject;
     jobq__rule old, rule;
@@ -313,16 +185,24 @@ static void change_single_group_limit(jobq__txn *txn, const rule_change *change)
     jobq__group_rule_save(txn, group, &rule);
 }
 
+/* The input and outputs of the transactions that apply a change. */
+typedef struct {
+    const jobq__rule_change *change;
+    bool changed;             /* the store had a different rule */
+    bool has_more_admissions; /* some may remain to be revoked */
+} change_progress;
+
 static void revoke_admissions(jobq__txn *txn, void *user_data)
 {
-    rule_change *change = user_data;
+    change_progress *progress = user_data;
 
-    change->has_more_admissions = jobq__limits_revoke_admissions(txn, &change->item);
+    progress->has_more_admissions = jobq__limits_revoke_admissions(txn, &progress->change->item);
 }
 
-/* Adds the writes for the change to the transaction, and sets the change's outputs. */
-static void add_writes(jobq__txn *txn, rule_change *change, bool revokes_admissions)
+/* Adds the writes for the change to the transaction, and sets the outputs in `progress`. */
+static void add_writes(jobq__txn *txn, change_progress *progress, bool revokes_admissions)
 {
+    const jobq__rule_change *change = progress->change;
     /* The affected groups, such as "tenant-7" or "tenant-*". Other subjects give an empty slice. */
     const jobq_slice groups = jobq__rule_group(txn, &change->item);
 
@@ -334,11 +214,11 @@ static void add_writes(jobq__txn *txn, rule_change *change, bool revokes_admissi
     if (is_removal(change))
         jobq__state_reset_if_unreadable(txn, groups);
 
-    change->changed = txn->commit.write_count > 0;
-    if (!change->changed)
+    progress->changed = txn->commit.write_count > 0;
+    if (!progress->changed)
         return;
     if (revokes_admissions)
-        revoke_admissions(txn, change);
+        revoke_admissions(txn, progress);
     /* Make workers apply the change to the waiting jobs. If the old rule was unreadable, they have
      * also set work aside, which may succeed now. */
     jobq__limits_announce_change(txn, groups);
@@ -348,163 +228,34 @@ static void add_writes(jobq__txn *txn, rule_change *change, bool revokes_admissi
 /* A callback for jobq__txn_run, which locks the queue before the call and commits after it. */
 static void change_rule(jobq__txn *txn, void *user_data)
 {
-    rule_change *change = user_data;
-    const bool sets_limit = !change->is_pause && !is_removal(change);
+    change_progress *progress = user_data;
+    const bool sets_limit = !progress->change->is_pause && !is_removal(progress->change);
 
-    add_writes(txn, change, /* revokes_admissions */ sets_limit);
+    add_writes(txn, progress, /* revokes_admissions */ sets_limit);
 }
 
-/* Applies a change to the queue `name`. Returns 0 or an error code.
- *
- * Applications set their limits at every start or even in every request. A trial run that is never
- * committed therefore finds out whether there is anything to write, without taking the queue's
- * lock, which workers need in order to admit jobs. */
-static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
+int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__rule_change *change)
 {
-    jobq__txn trial;
+    change_progress progress = {.change = change};
+    int rc = jobq__txn_run(store, queue, change_rule, &progress);
+
+    for (int i = 1; i < MAX_REVOCATION_PAGES && rc == 0 && progress.has_more_admissions; i++)
+        rc = jobq__txn_run(store, queue, revoke_admissions, &progress);
+    return rc < 0 ? rc : progress.changed;
+}
+
+int jobq__rule_change_apply_if_needed(jobq__store *store, jobq_slice queue,
+                                      const jobq__rule_change *change)
+{
+    change_progress progress = {.change = change};
+    jobq__txn trial; /* takes no lock, and is never committed */
     int rc;
 
-    jobq__txn_init(&trial, queue->store, name);
-    add_writes(&trial, change, /* revokes_admissions */ false);
+    jobq__txn_init(&trial, store, queue);
+    add_writes(&trial, &progress, /* revokes_admissions */ false);
     rc = trial.error;
     jobq__txn_free(&trial);
-    if (rc == 0 && change->changed)
-        rc = jobq__txn_run(queue->store, name, change_rule, change);
-    for (int i = 1; i < MAX_REVOCATION_PAGES && rc == 0 && change->has_more_admissions; i++)
-        rc = jobq__txn_run(queue->store, name, revoke_admissions, change);
-    return jobq__count_if_failed(queue, rc);
-}
-
-int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                     const jobq_conf *options)
-{
-    return jobq_queue_limit_as(queue, name, n, jobs, options, (jobq_attribution){0});
-}
-
-int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                        const jobq_conf *options, jobq_attribution attribution)
-{
-    rule_change change = {.attribution = attribution};
-
-    if (!options || options->scope != JOBQ_SCOPE_LIMIT)
-        return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
-    change.item.rule = rule_from_options(options, jobs.group);
-    if (read_selector(name, n, jobs, &change.item) < 0 ||
-        check_rule(options, &change.item, jobs.group) < 0 ||
-        jobq__attribution_check(attribution) < 0)
-        return JOBQ_EINVAL;
-    return store_change(queue, jobq__slice(name, n), &change);
-}
-
-int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
-{
-    rule_change change = {0};
-    int rc = read_selector(name, n, jobs, &change.item);
-
-    rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
-    return rc < 0 ? rc : change.changed;
-}
-
-/* ---- pauses ---------------------------------------------------------------------------------- */
-
-static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs, rule_change change)
-{
-    int rc = read_selector(queue.p, queue.n, jobs, &change.item);
-
-    change.is_pause = true;
-    change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* make_rule applies ttl_ms */
-    /* The index tells which queues may have pauses, so that they can be listed. */
-    rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
-    return rc < 0 ? rc : jobq__txn_run(store, queue, change_rule, &change);
-}
-
-int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                    int64_t ttl_ms, jobq_attribution attribution)
-{
-    const rule_change change = {.ttl_ms = ttl_ms, .attribution = attribution};
-
-    return jobq__count_if_failed(queue,
-                                 store_pause(queue->store, jobq__slice(name, n), jobs, change));
-}
-
-/* Returns JOBQ_EINCOMPLETE if a group or prefix that was just resumed is still covered by another
- * pause, as "tenant-7" is by "tenant-*". */
-static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice group)
-{
-    jobq__shared_rules rules;
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, queue->store, name);
-    jobq__shared_rules_load(&txn, &rules);
-    rc = jobq__count_if_failed(queue, txn.error);
-    for (size_t i = 0; i < rules.count && rc == 0; i++) {
-        const jobq__shared_rule *item = &rules.items[i];
-
-        if (item->kind == JOBQ__BY_PREFIX && item->rule.paused_until_ms > txn.now_ms &&
-            jobq__rule_covers_group(item, group))
-            rc = jobq__error_set(JOBQ_EINCOMPLETE,
-                                 "the pause has ended, but the groups \"%.*s*\" are still paused; "
-                                 "resume them too",
-                                 (int)item->subject.n, (const char *)item->subject.p);
-    }
-    jobq__txn_free(&txn);
-    return rc;
-}
-
-int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
-{
-    rule_change change = {.is_pause = true};
-    int rc;
-
-    rc = read_selector(name, n, jobs, &change.item);
-    rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
-    if (rc < 0)
+    if (rc < 0 || !progress.changed)
         return rc;
-    if (!change.changed)
-        return jobq__error_set(JOBQ_ENOTFOUND,
-                               "cannot resume \"%s\": queue \"%.*s\" has no such pause",
-                               subject_of(jobs), (int)n, name);
-    return jobs.group ? check_groups_resumed(queue, jobq__slice(name, n), change.item.subject) : 0;
-}
-
-/* Pauses the job's group, or all jobs of its name if the application gave it no group. */
-static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_ms)
-{
-    const rule_change change = {
-        .is_throttle = true, .ttl_ms = delay_ms, .attribution.set_by = "a job's throttle()"};
-    jobq_selector jobs = {.name = job->name.p};
-    char group[JOBQ_GROUP_MAX + 1];
-    const int rc = jobq__store_find(store, job->queue, jobq__slice_text(job->id), &job->scratch);
-    const jobq_record *stored = job->scratch.first;
-
-    if (rc < 0)
-        return rc;
-    /* Limits may have given the stored job an internal group, or added a suffix to its own. Use
-     * only the name that the application gave. */
-    if (rc == 0 && jobq__group_is_user_defined(stored->group)) {
-        const jobq_slice name = jobq__lane_group(stored->group);
-
-        jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);
-        jobs = (jobq_selector){.group = group};
-    }
-    return store_pause(store, job->queue, jobs, change);
-}
-
-/* Store errors are ignored: the caller releases the job with the same delay, so at least that job
- * waits. */
-int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
-{
-    jobq__job_store_access access = {0};
-
-    if (!job || delay_ms < 0 || delay_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("delay", "throttling needs a job and 0 to 315619200 seconds");
-    job->is_throttled = true;
-    if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
-        const int rc = pause_similar_jobs(access.store, job, delay_ms);
-
-        jobq__job_release_store(job, &access, /* for_done */ false, rc);
-    }
-    jobq__error_clear();
-    return 0;
+    return jobq__rule_change_apply(store, queue, change);
 }

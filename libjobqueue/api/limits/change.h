@@ -1,17 +1,33 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores and removes the pause of a queue's jobs with one name, tag, argument or group.
+ * Stores or removes one "rule" of a queue: a concurrency or rate limit, or a pause of some of its
+ * jobs. The caller has validated the rule.
  */
 #ifndef JOBQ_API_LIMITS_CHANGE_H
 #define JOBQ_API_LIMITS_CHANGE_H
 
 #include <jobqueue/limits.h>
 
-/* These implement jobq_queue_pause_jobs and jobq_queue_resume_jobs for a selector that is not
- * empty. `name` (`n` bytes) is the queue's name. A `ttl_ms` of 0 pauses the jobs until they are
- * resumed. Both return 0 or an error code. */
-int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                    int64_t ttl_ms, jobq_attribution attribution);
-int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs);
+#include "orchestration/limits/rules.h"
+
+typedef struct {
+    /* The rule and its subject, such as a job name. The subject is NULL for the queue's own limit.
+     * An empty rule removes the stored one. */
+    jobq__shared_rule item;
+    jobq_attribution attribution; /* who sets the rule, and why */
+    bool is_pause;
+    bool is_throttle; /* a pause that a handler has requested with throttle() */
+    int64_t ttl_ms;   /* of a pause that has an end */
+} jobq__rule_change;
+
+/* Locks the queue and applies the change. Returns 1 if the stored rule was different, 0 if not, or
+ * an error code. */
+int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__rule_change *change);
+
+/* Does the same, but first finds out without the lock whether there is anything to write.
+ * Applications set their limits at every start or even in every request, and would otherwise hold
+ * up the workers, which need that lock too. */
+int jobq__rule_change_apply_if_needed(jobq__store *store, jobq_slice queue,
+                                      const jobq__rule_change *change);
 
 #endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The "subject" of a limit or pause says which jobs of a queue it covers: a job name, a tag, an
+ * argument, a group (a label given at the push, such as "tenant-7"), or a prefix of groups
+ * ("tenant-*"). The application gives it as a jobq_selector, in which at most one field is set.
+ */
+#ifndef JOBQ_API_LIMITS_SUBJECT_H
+#define JOBQ_API_LIMITS_SUBJECT_H
+
+#include <jobqueue/limits.h>
+
+#include "orchestration/limits/rules.h"
+
+/* Validates the queue's name and the selector, and sets out->kind and out->subject. An empty
+ * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. Returns 0 or
+ * JOBQ_EINVAL. */
+int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__shared_rule *out);
+/* Returns the subject as it is shown to users, or NULL for an empty selector. */
+const char *jobq__subject_text(jobq_selector jobs);
+
+#endif
