@@ -21,7 +21,7 @@
 
 #include <string.h>
 
-#include "api/steps/call.h"
+#include "api/steps/call_undo.h"
 #include "api/steps/function.h"
 #include "api/steps/undo.h"
 #include "util/error.h"

@@ -18,178 +18,29 @@
  * parent reopens the same flow with the next `generation` number. That number is part of the keys
  * of the marker and the report, so an old report is not mistaken for the new one.
  *
- * The sections cover the stored record, operations on the flow, the runs above, and undoing a call.
- * The main entry point is jobq__call_continue, at the end. Functions return 0 or an error code
- * unless they say otherwise.
+ * The record's state is RUNNING while the call has yet to be started or restarted, SUSPENDED while
+ * it waits, and then DONE or FAILED. advance_call, near the end, chooses what to do from it.
  */
 #include "api/steps/call.h"
 
-#include <jobqueue/inspect.h>
-#include <jobqueue/payload.h>
-#include <string.h>
-
-#include "api/steps/children.h"
+#include "api/steps/call_state.h"
+#include "api/steps/call_undo.h"
 #include "api/steps/function.h"
-#include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/parent.h"
-#include "orchestration/flows/withdraw.h"
-#include "orchestration/steps/request_undo.h"
+#include "orchestration/flows/format.h"
 #include "util/hash.h"
 
-enum {
-    MSGPACK_ARRAY_16 = 0xdc,
-    LIST_HEADER_SIZE = 3, /* that byte, and a 16-bit length */
-    STORE_RETRY_MS = 1000
-};
-
-typedef struct {
-    jobq_job *job;          /* the parent */
-    jobq__begun_step *step; /* the call's name and record */
-    /* The children and their outcomes. An outcome has the type jobq_step, and its state is DONE,
-     * FAILED, or RUNNING for any child that is not known to have ended. */
-    jobq__children children;
-    /* A hash of the children's labels, such as the keys of the PHP array $children. Results are
-     * stored by position, so every run must pass the same labels. */
-    int64_t labels_hash;
-    int64_t timeout_ms; /* -1 = none */
-} call_context;
-
-static const jobq_step_value nil = {JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
-
-/* Returns the first child in that state, or NULL. */
-static const jobq_step *find_child(const call_context *call, jobq_step_state state)
-{
-    for (size_t i = 0; i < call->children.count; i++)
-        if (call->children.outcomes[i].state == state)
-            return &call->children.outcomes[i];
-    return NULL;
-}
-
-/* ---- the record ------------------------------------------------------------------------------ */
-
-/* A call uses these fields of its step's record:
- *
- * - `state` is RUNNING while the call has yet to be started or restarted, SUSPENDED while it waits
- *   for the children, and then DONE or FAILED.
- * - `flow_id` names the batch of children, and `due_at_ms` is when the call times out.
- * - `value` is the MessagePack list of the children's results.
- * - `children` has their number, labels_hash and the generation, and then for each child its
- *   outcome and the size of its result in that list. */
-
-/* Decodes each child's outcome, and points it to its part of `results`. Damage sets in->failed. */
-static void decode_outcomes(jobq__decoder *in, jobq_step_value results, jobq__children *children)
-{
-    size_t offset = LIST_HEADER_SIZE;
-
-    for (size_t i = 0; i < children->count && !in->failed; i++) {
-        jobq_step *child = &children->outcomes[i];
-        size_t size;
-
-        *child = jobq__child_outcome_decode(in);
-        size = (size_t)jobq__decode_int_in(in, 1, INT32_MAX);
-        in->failed |= offset + size > results.n || !child->child_id;
-        if (!in->failed && child->state == JOBQ_STEP_DONE)
-            child->value =
-                (jobq_step_value){(const char *)results.body + offset, size, JOBQ_FORMAT_MSGPACK};
-        offset += size;
-    }
-}
-
-/* Fills call->children from the step's record. Fails if the handler now passes other children than
- * it did in an earlier run. */
-static int load_children(call_context *call)
-{
-    const jobq__step_record *record = &call->step->record;
-    jobq__decoder in = jobq__decoder_of(record->children);
-    const int64_t count = jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
-    const int64_t labels_hash = jobq__decode_int(&in);
-
-    call->children.generation = jobq__decode_int_in(&in, 0, INT32_MAX);
-    call->children.flow = jobq__slice_text(record->flow_id);
-    in.failed |= count > 0 && !jobq_id_is_flow(call->children.flow.p, call->children.flow.n);
-    if (!in.failed && (size_t)count != call->children.count)
-        return jobq__error_set(
-            JOBQ_EINVAL,
-            "step \"%s\" of job \"%s\" called %lld child jobs in an earlier run, but has %zu now; "
-            "compute the list in a step, or give the call another name",
-            call->step->name, call->job->id, (long long)count, call->children.count);
-    if (!in.failed && labels_hash != call->labels_hash)
-        return jobq__error_set(
-            JOBQ_EINVAL,
-            "step \"%s\" of job \"%s\" called child jobs with other keys in an earlier run; "
-            "compute the keys in a step, or give the call another name",
-            call->step->name, call->job->id);
-    decode_outcomes(&in, record->value, &call->children);
-    return in.failed ? jobq__steps_unreadable(call->job, "step", call->step->name) : 0;
-}
-
-/* Appends a child's result as MessagePack, or nil if it has none. */
-static int add_result(jobq__buf *list, jobq_step_value value)
-{
-    jobq_writer *writer = NULL;
-    int rc = 0;
-
-    if (!value.body) {
-        value = nil;
-    } else if (value.format == JOBQ_FORMAT_JSON) {
-        writer = jobq_writer_new(JOBQ__STEPS_MAX_BYTES);
-        rc = writer ? jobq_payload_from_json(writer, value.body, value.n) : jobq__error_nomem();
-        rc = rc < 0 ? rc : jobq_writer_finish(writer, &value.body, &value.n);
-    }
-    if (rc == 0)
-        jobq__buf_add(list, value.body, value.n);
-    jobq_writer_free(writer);
-    return rc;
-}
-
-/* The reverse of load_children. */
-static int encode_children(const call_context *call, jobq__step_record *record)
-{
-    const unsigned char header[LIST_HEADER_SIZE] = {MSGPACK_ARRAY_16,
-                                                    (unsigned char)(call->children.count >> 8),
-                                                    (unsigned char)call->children.count};
-    jobq__buf outcomes = {0}, list = {0};
-    int rc = 0;
-
-    jobq__encode_int(&outcomes, (int64_t)call->children.count);
-    jobq__encode_int(&outcomes, call->labels_hash);
-    jobq__encode_int(&outcomes, call->children.generation);
-    jobq__buf_add(&list, header, sizeof(header));
-    for (size_t i = 0; i < call->children.count && rc == 0; i++) {
-        jobq_step outcome = call->children.outcomes[i];
-        const size_t start = list.n;
-
-        rc = add_result(&list, outcome.value);
-        outcome.value = (jobq_step_value){0};
-        jobq__child_outcome_encode(&outcomes, &outcome);
-        jobq__encode_int(&outcomes, (int64_t)(list.n - start));
-    }
-    record->children = jobq__arena_slice(&call->job->arena, outcomes.p, outcomes.n);
-    record->value = (jobq_step_value){jobq__arena_slice(&call->job->arena, list.p, list.n).p,
-                                      list.n, JOBQ_FORMAT_MSGPACK};
-    if (rc == 0 && (outcomes.failed || list.failed || !record->children.p || !record->value.body))
-        rc = jobq__error_nomem();
-    jobq__buf_free(&outcomes);
-    jobq__buf_free(&list);
-    return rc;
-}
+enum { STORE_RETRY_MS = 1000 };
 
 /* Stores `record` with the children's current outcomes. The same atomic write can set or delete one
  * more key (write.other), and name the key to await (write.awaited). The outcomes are then decoded
  * again, so that they are exactly what a later run will see. */
-static int save_record(call_context *call, jobq__step_record record, jobq__step_write write)
+static int save_record(jobq__call *call, jobq__step_record record, jobq__step_write write)
 {
-    int rc = encode_children(call, &record);
+    int rc = jobq__call_encode(call, &record);
 
     write.record = &record;
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
-    return rc < 0 ? rc : load_children(call);
-}
-
-/* Builds the key of the call's marker (JOBQ__KEY_MARKER) or report (JOBQ__KEY_REPORT) in *out. */
-static jobq_slice call_key(const call_context *call, char key_kind, jobq__step_key *out)
-{
-    return jobq__call_key_make(out, key_kind, call->children.flow, call->children.generation);
+    return rc < 0 ? rc : jobq__call_load(call);
 }
 
 /* Writing a key without a value deletes it. */
@@ -201,9 +52,9 @@ static jobq_kv deletion_of(jobq_slice key)
 /* Stores the call as done, or as failed with the error of its first failed child. The same write
  * deletes the key that is left over: the report if one has arrived, and otherwise the marker. A
  * call without children has neither. */
-static int finish_call(call_context *call, char kind_to_delete)
+static int finish_call(jobq__call *call, char kind_to_delete)
 {
-    const jobq_step *failed = find_child(call, JOBQ_STEP_FAILED);
+    const jobq_step *failed = jobq__call_find_child(call, JOBQ_STEP_FAILED);
     jobq__step_record record = call->step->record;
     jobq__step_write write = {0};
     jobq__step_key key;
@@ -213,12 +64,12 @@ static int finish_call(call_context *call, char kind_to_delete)
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
     if (call->children.count > 0)
-        write.other = deletion_of(call_key(call, kind_to_delete, &key));
+        write.other = deletion_of(jobq__call_key(call, kind_to_delete, &key));
     return save_record(call, record, write);
 }
 
 /* Ends the call without a report. The unfinished children fail with this reason. */
-static int fail_unfinished(call_context *call, const char *reason, const char *message)
+static int fail_unfinished(jobq__call *call, const char *reason, const char *message)
 {
     for (size_t i = 0; i < call->children.count; i++) {
         jobq_step *child = &call->children.outcomes[i];
@@ -232,38 +83,8 @@ static int fail_unfinished(call_context *call, const char *reason, const char *m
     return finish_call(call, JOBQ__KEY_MARKER);
 }
 
-/* Replaces the children's outcomes with those in the report, but keeps their ids. */
-static int read_report(call_context *call, jobq_slice report)
-{
-    jobq__decoder in = jobq__record_open(jobq__arena_slice(&call->job->arena, report.p, report.n));
-
-    for (size_t i = 0; i < call->children.count; i++) {
-        const char *id = call->children.outcomes[i].child_id;
-
-        call->children.outcomes[i] = jobq__child_outcome_decode(&in);
-        call->children.outcomes[i].child_id = id;
-    }
-    if (jobq__record_close(&in) != JOBQ__RECORD_READABLE)
-        return jobq__steps_unreadable(call->job, "step", call->step->name);
-    return 0;
-}
-
-/* ---- operations on the flow ------------------------------------------------------------------ */
-
-/* Runs `operation` with the store connection of the job's worker, and returns its result. */
-static int with_store(call_context *call, int (*operation)(call_context *call, jobq__store *store))
-{
-    jobq__job_store_access access = {0};
-    const int rc = jobq__job_acquire_store(call->job, &access);
-
-    if (rc < 0)
-        return rc;
-    return jobq__job_release_store(call->job, &access, /* for_done */ false,
-                                   operation(call, access.store));
-}
-
 /* Validates the children, and gives them and their flow an id. */
-static int assign_ids(call_context *call, jobq__store *store)
+static int assign_ids(jobq__call *call, jobq__store *store)
 {
     char *flow = jobq__arena_alloc(&call->job->arena, JOBQ_FLOW_ID_SIZE);
 
@@ -285,49 +106,24 @@ static int assign_ids(call_context *call, jobq__store *store)
     return 0;
 }
 
-static int push_children(call_context *call, jobq__store *store)
+static int push_children(jobq__call *call, jobq__store *store)
 {
     return jobq__children_push(store, &call->children);
 }
 
-/* Reads the outcomes that the flow has so far. */
-static int read_outcomes_from_flow(call_context *call, jobq__store *store)
+static int cancel_children(jobq__call *call, jobq__store *store)
 {
-    jobq__flow_summary summary;
-    jobq__buf report = {0};
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, store, call->job->queue);
-    if (jobq__flow_summary_get(&txn, call->children.flow, &summary))
-        jobq__call_report_encode(&txn, &summary, &report);
-    rc = txn.error ? txn.error : read_report(call, jobq__slice(report.p, report.n));
-    jobq__txn_free(&txn);
-    jobq__buf_free(&report);
-    return rc;
+    return jobq__children_cancel(store, &call->children);
 }
-
-/* Tells the flow to cancel its unfinished children, and has that request processed at once. */
-static int cancel_children(call_context *call, jobq__store *store)
-{
-    const int rc = jobq__call_withdraw(store, call->job->queue, call->children.flow,
-                                       call->children.generation, /* hard */ false);
-
-    if (rc == 0)
-        jobq__coordinator_catch_up(store, call->job->queue, JOBQ__CATCH_UP_MS);
-    return rc;
-}
-
-/* ---- starting, waiting and resuming ---------------------------------------------------------- */
 
 /* Ends a call whose time is up. Finished children keep their outcomes, and the others are
  * cancelled. */
-static int time_out(call_context *call)
+static int time_out(jobq__call *call)
 {
-    int rc = with_store(call, read_outcomes_from_flow);
+    int rc = jobq__call_with_store(call, jobq__call_read_outcomes);
 
     rc = rc < 0 ? rc : fail_unfinished(call, "call_timed_out", "the call timed out");
-    if (rc == 0 && with_store(call, cancel_children) < 0)
+    if (rc == 0 && jobq__call_with_store(call, cancel_children) < 0)
         jobq__error_clear(); /* the flow will notice that its marker is gone */
     return rc;
 }
@@ -339,10 +135,10 @@ static bool is_temporary_error(int rc)
 
 /* Pushes the children that are missing, and suspends the job, unless the call has timed out or its
  * flow is gone. After a temporary store error, the job runs again soon without using an attempt. */
-static int push_and_wait(call_context *call, jobq_step *step_out)
+static int push_and_wait(jobq__call *call, jobq_step *step_out)
 {
     const int64_t timeout_at_ms = call->step->record.due_at_ms; /* 0 = never */
-    const int rc = with_store(call, push_children);
+    const int rc = jobq__call_with_store(call, push_children);
 
     if (rc == JOBQ_ENOTFOUND) /* the flow has expired before the parent was retried */
         return fail_unfinished(call, "deleted", "the job was deleted");
@@ -361,7 +157,7 @@ static int push_and_wait(call_context *call, jobq_step *step_out)
 
 /* Starts the call, or restarts it after the parent was retried. The record and marker are stored
  * before any child is pushed, so that the next run can push the rest after a crash. */
-static int start_generation(call_context *call, jobq_step *step_out)
+static int start_generation(jobq__call *call, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
     jobq__step_key marker, report;
@@ -370,7 +166,7 @@ static int start_generation(call_context *call, jobq_step *step_out)
     if (record.flow_id) { /* the call has been started before */
         call->children.generation++;
     } else {
-        rc = with_store(call, assign_ids);
+        rc = jobq__call_with_store(call, assign_ids);
         if (rc < 0)
             return rc;
     }
@@ -378,15 +174,16 @@ static int start_generation(call_context *call, jobq_step *step_out)
     record.state = JOBQ_STEP_SUSPENDED;
     record.flow_id = call->children.flow.p;
     record.due_at_ms = call->timeout_ms < 0 ? 0 : jobq__steps_now(call->job) + call->timeout_ms;
-    rc = save_record(call, record,
-                     (jobq__step_write){
-                         .other = {call_key(call, JOBQ__KEY_MARKER, &marker), jobq__slice_text("")},
-                         .awaited = call_key(call, JOBQ__KEY_REPORT, &report)});
+    rc =
+        save_record(call, record,
+                    (jobq__step_write){.other = {jobq__call_key(call, JOBQ__KEY_MARKER, &marker),
+                                                 jobq__slice_text("")},
+                                       .awaited = jobq__call_key(call, JOBQ__KEY_REPORT, &report)});
     return rc < 0 ? rc : push_and_wait(call, step_out);
 }
 
 /* Sets *report_out to the report. If there is none yet, its `p` is NULL and the job awaits it. */
-static int get_or_await_report(call_context *call, jobq_slice report_key, jobq_slice *report_out)
+static int get_or_await_report(jobq__call *call, jobq_slice report_key, jobq_slice *report_out)
 {
     jobq__step_write write = {.awaited = report_key};
     int rc;
@@ -402,23 +199,23 @@ static int get_or_await_report(call_context *call, jobq_slice report_key, jobq_s
 
 /* Discards an outdated report, and starts the next generation. The record is stored as RUNNING with
  * the deletion, so that the next run also restarts the call if this one crashes. */
-static int delete_report_and_restart(call_context *call, jobq_slice report_key, jobq_step *step_out)
+static int delete_report_and_restart(jobq__call *call, jobq_slice report_key, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
     jobq__step_write write = {.record = &record, .other = deletion_of(report_key)};
     int rc;
 
     record.state = JOBQ_STEP_RUNNING;
-    rc = encode_children(call, &record);
+    rc = jobq__call_encode(call, &record);
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
     return rc < 0 ? rc : start_generation(call, step_out);
 }
 
 /* Continues a suspended call: ends it if the report has arrived, and otherwise waits again. */
-static int resume_call(call_context *call, jobq_step *step_out)
+static int resume_call(jobq__call *call, jobq_step *step_out)
 {
     jobq__step_key key_buffer;
-    const jobq_slice report_key = call_key(call, JOBQ__KEY_REPORT, &key_buffer);
+    const jobq_slice report_key = jobq__call_key(call, JOBQ__KEY_REPORT, &key_buffer);
     jobq_slice report;
     int rc = get_or_await_report(call, report_key, &report);
 
@@ -427,19 +224,19 @@ static int resume_call(call_context *call, jobq_step *step_out)
     if (!report.p)
         return push_and_wait(call, step_out);
 
-    rc = read_report(call, report);
+    rc = jobq__call_read_report(call, report);
     if (rc < 0)
         return rc;
     /* A report lists children as unfinished if they were stopped with their parent, for example by
      * its cancellation. The parent is running again, so it has been retried since. */
-    if (find_child(call, JOBQ_STEP_RUNNING))
+    if (jobq__call_find_child(call, JOBQ_STEP_RUNNING))
         return delete_report_and_restart(call, report_key, step_out);
     return finish_call(call, JOBQ__KEY_REPORT);
 }
 
 /* Resumes a waiting call (SUSPENDED), or starts a new or retried one (RUNNING). A call that has
  * ended needs nothing. *step_out is set only if the job is suspended. */
-static int advance_call(call_context *call, jobq_step *step_out)
+static int advance_call(jobq__call *call, jobq_step *step_out)
 {
     if (call->step->record.state == JOBQ_STEP_SUSPENDED)
         return resume_call(call, step_out);
@@ -449,237 +246,13 @@ static int advance_call(call_context *call, jobq_step *step_out)
                                     : finish_call(call, JOBQ__KEY_MARKER);
 }
 
-/* ---- undoing --------------------------------------------------------------------------------- */
-
-/* A step can have an "undo", a function that compensates it if the job fails for good or is
- * cancelled, as in a saga. A call is undone in two stages:
- *
- * 1. jobq__call_stop cancels the active children, and has the dead ones run their own undos.
- * 2. start_undo starts the undo that the parent gave to the call, for the children that
- *    succeeded. */
-
-/* What jobq__call_stop has found out about the children. */
-typedef struct {
-    bool has_active_child;      /* the parent must wait */
-    const char *failed_undo_id; /* a child whose undo has failed, or NULL */
-} stop_status;
-
-/* Returns 1 if the flow exists, 0 or an error code. */
-static int inspect_flow(const call_context *call, jobq__store *store, bool *has_active_child_out)
-{
-    jobq__flow_summary summary;
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, store, call->job->queue);
-    rc = jobq__flow_summary_get(&txn, call->children.flow, &summary) ? 1 : txn.error;
-    *has_active_child_out = rc > 0 && jobq__flow_has_active_members(&summary);
-    jobq__txn_free(&txn);
-    return rc;
-}
-
-/* Makes a dead child run its undos, and updates `status`. If the child's undo has already failed,
- * it gets another try only if an operator has retried the parent since. Returns a negative value on
- * error. */
-static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_record *child,
-                      const char *id, stop_status *status)
-{
-    const bool parent_was_retried = jobq__job_retry_fence(parent) > 0;
-    const int64_t retried_at_ms = parent->deadline_base_ms; /* a manual retry resets this time */
-    const bool gets_another_try = parent_was_retried && child->died_at_ms <= retried_at_ms;
-    int rc;
-
-    if (child->state != JOBQ_DEAD) {
-        status->has_active_child |= child->state != JOBQ_DONE;
-        return 0;
-    }
-    if (child->reason == JOBQ__REASON_UNDO_FAILED && !gets_another_try) {
-        status->failed_undo_id = id;
-        return 0;
-    }
-    rc = jobq__undo_dead_child(store, child);
-    status->has_active_child |= rc > 0; /* the child will run again, for its undos */
-    return rc;
-}
-
-/* Cancels the children that are waiting or running. Once there are none, it undoes the dead ones.
- * Returns a negative value on error. */
-static int cancel_or_undo_children(call_context *call, jobq__store *store, stop_status *status)
-{
-    int rc = inspect_flow(call, store, &status->has_active_child);
-
-    if (status->has_active_child) {
-        rc = cancel_children(call, store);
-        if (rc == 0)
-            rc = inspect_flow(call, store, &status->has_active_child);
-    }
-    if (status->has_active_child)
-        return rc;
-    for (size_t i = 0; rc >= 0 && i < call->children.count; i++) {
-        const jobq_step *child = &call->children.outcomes[i];
-        jobq_batch found = {0};
-
-        if (child->state == JOBQ_STEP_DONE)
-            continue;
-        /* A NULL queue searches all queues. */
-        rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(child->child_id),
-                              &found);
-        if (rc == 0 && found.first)
-            rc = undo_child(call->job, store, found.first, child->child_id, status);
-        rc = rc == JOBQ_ENOTFOUND ? 0 : rc;
-        jobq__batch_free(&found);
-    }
-    return rc;
-}
-
-static int stop_children(call_context *call, stop_status *status)
-{
-    jobq__job_store_access access = {0};
-    int rc = jobq__job_acquire_store(call->job, &access);
-
-    if (rc < 0)
-        return rc;
-    rc = cancel_or_undo_children(call, access.store, status);
-    return jobq__job_release_store(call->job, &access, /* for_done */ false, rc);
-}
-
-/* Suspends the job while its children stop: for `wait_ms`, or until the report arrives.
- *
- * The report may exist already, for example while dead children run their undos. The job then only
- * needs to sleep. A suspended job sleeps only while it awaits a missing key, so it awaits one that
- * is never written. */
-static int await_children(const call_context *call, int64_t wait_ms)
-{
-    jobq__step_key key;
-    jobq__step_write write = {.awaited = call_key(call, JOBQ__KEY_REPORT, &key)};
-    jobq_step step;
-    int rc;
-
-    if (jobq__steps_get(call->job, write.awaited).p)
-        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
-    rc = jobq__steps_write(call->job, call->step, &write);
-    if (rc == 0)
-        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &step);
-    return rc;
-}
-
-/* Stage 1 of undoing a call. While a child is active, this suspends the parent for at most
- * `wait_ms`. Once none is, *failed_id_out is a child that could not be undone, or NULL. */
-int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
-                    const char **failed_id_out)
-{
-    jobq__begun_step step = {.name = stored->name, .record = stored->record};
-    call_context call = {.job = job, .step = &step};
-    jobq__decoder in = jobq__decoder_of(stored->record.children);
-    stop_status status = {0};
-    int rc;
-
-    /* No handler has passed a list of children here, so take what load_children expects from the
-     * record itself. */
-    call.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
-    call.labels_hash = jobq__decode_int(&in);
-    call.children.outcomes =
-        jobq__arena_alloc(&job->arena, (call.children.count + 1) * sizeof(jobq_step));
-    if (!call.children.outcomes)
-        return jobq__error_nomem();
-
-    rc = load_children(&call);
-    if (rc < 0)
-        return rc;
-    rc = stop_children(&call, &status);
-    if (rc < 0)
-        return rc;
-    jobq__error_clear();
-    *failed_id_out = status.has_active_child ? NULL : status.failed_undo_id;
-    return status.has_active_child ? await_children(&call, wait_ms) : 0;
-}
-
-/* Returns 1, 0 or an error code. */
-static int check_flow_exists(call_context *call, jobq__store *store)
-{
-    bool unused;
-
-    return inspect_flow(call, store, &unused);
-}
-
-/* Refreshes the outcomes, because children may have succeeded since the record was stored. They
- * come from the flow, or from its report if the flow has been deleted. */
-static int read_last_outcomes(call_context *call)
-{
-    jobq__step_key key;
-    const jobq_slice report = jobq__steps_get(call->job, call_key(call, JOBQ__KEY_REPORT, &key));
-    const int flow_exists = with_store(call, check_flow_exists);
-
-    if (flow_exists < 0)
-        return flow_exists;
-    if (flow_exists)
-        return with_store(call, read_outcomes_from_flow);
-    return report.p ? read_report(call, report) : 0;
-}
-
-/* Returns 1 if the job has called commit(), which makes its earlier steps final, 0 if not, or a
- * store error. */
-static int has_committed(jobq__store *store, const char *id)
-{
-    jobq__undos undos = {.commit_position = -1};
-    jobq_batch found = {0};
-    int rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
-
-    if (rc == 0 && found.first)
-        rc = jobq__undos_read(store, found.first, &found, &undos);
-    jobq__batch_free(&found);
-    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : undos.commit_position >= 0;
-}
-
-/* Marks failed children as done if their effects remain, so that the call's undo covers them.
- * Either such a child succeeded but its result was not recorded ("result_lost"), or it failed after
- * a commit() and so did not undo its earlier steps. */
-static int mark_children_with_effects_done(call_context *call, jobq__store *store)
-{
-    for (size_t i = 0; i < call->children.count; i++) {
-        jobq_step *child = &call->children.outcomes[i];
-        const bool is_lost = child->error_class && strcmp(child->error_class, "result_lost") == 0;
-        int has_effects;
-
-        if (child->state == JOBQ_STEP_DONE)
-            continue;
-        has_effects = is_lost ? 1 : has_committed(store, child->child_id);
-        if (has_effects < 0)
-            return has_effects;
-        if (has_effects)
-            *child = (jobq_step){.state = JOBQ_STEP_DONE, .child_id = child->child_id};
-    }
-    return 0;
-}
-
-/* Starts the call's own undo. The state JOBQ_STEP_UNDO in *step_out tells the caller to run the
- * undo's function. If no child has succeeded, there is nothing to compensate, and the undo is
- * recorded as done instead. */
-static int start_undo(call_context *call, const jobq_conf *options, jobq_step *step_out)
-{
-    const jobq__step_record *record = &call->step->record;
-    int rc = 0;
-
-    if (record->flow_id && record->state != JOBQ_STEP_DONE) {
-        rc = read_last_outcomes(call);
-        if (rc == 0)
-            rc = with_store(call, mark_children_with_effects_done);
-    }
-    rc = rc < 0 ? rc : jobq__undo_start(call->job, call->step, options, step_out);
-    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(call, JOBQ_STEP_DONE))
-        return jobq_job_step_done(call->job, step_out, (jobq_step_value){0});
-    return rc;
-}
-
-/* ---- the entry point ------------------------------------------------------------------------- */
-
 /* Runs each time the handler reaches the call. On entry, step_out->state is JOBQ_STEP_UNDO if the
  * call is to be undone. On return, *step_out says whether the call is suspended, has ended, or
  * needs its undo to be run. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out)
 {
-    call_context call = {
+    jobq__call call = {
         .job = job, .step = begun, .children = {.parent = job, .outcomes = children_out}};
     const jobq_step *failed;
     int rc;
@@ -690,15 +263,15 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
     call.timeout_ms = request->timeout_ms;
     for (size_t i = 0; i < request->count; i++)
         children_out[i] = (jobq_step){.state = JOBQ_STEP_RUNNING};
-    rc = call.step->record.children.p ? load_children(&call) : 0;
+    rc = call.step->record.children.p ? jobq__call_load(&call) : 0;
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
-        return start_undo(&call, request->undo_options, step_out);
+        return jobq__call_start_undo(&call, request->undo_options, step_out);
     if (rc == 0)
         rc = advance_call(&call, step_out);
     if (rc < 0 || jobq_job_is_suspended(job))
         return rc;
 
-    failed = find_child(&call, JOBQ_STEP_FAILED);
+    failed = jobq__call_find_child(&call, JOBQ_STEP_FAILED);
     jobq__step_to_public(call.step, step_out);
     step_out->child_id = failed ? failed->child_id : NULL;
     return 0;

@@ -5,7 +5,7 @@
  * The children are stored as a batch. The code calls it a "flow", the general term for batches,
  * chains and graphs, and keeps its state in a "summary" record (orchestration/flows/format.h).
  *
- * The entry point is jobq__children_push, at the end. It repeats store_chunk, a transaction that:
+ * The entry point is jobq__children_push. It repeats store_chunk, a transaction that:
  *
  * 1. locks the parent's queue, and loads or creates the summary;
  * 2. reopens the flow if the parent has been retried, so that failed children run again;
@@ -22,14 +22,13 @@
 
 #include "api/flows/flows.h"
 #include "api/flows/member_job.h"
+#include "api/steps/child_deadlock.h"
 #include "core/job/description.h"
-#include "driver/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/flows/withdraw.h"
-#include "orchestration/limits/rules.h"
 
 enum { KEEP_FOR_MS = 24 * 3600 * 1000 }; /* how long the finished flow is retained */
 
@@ -45,10 +44,8 @@ typedef struct {
 /* The state of one transaction while it adds children. */
 typedef struct {
     jobq__event_list to_forward; /* the children for other queues */
-    jobq_slice ordered_group;    /* caches read_ordered_group; NULL until it is needed */
+    jobq_slice deadlock_cache;
 } chunk;
-
-/* ---- preparing a child ----------------------------------------------------------------------- */
 
 /* Copies the parent's context (key-value pairs such as a request id) to the child, except for the
  * keys that begin with "$", which describe the parent itself. Errors are ignored: the child keeps a
@@ -86,8 +83,6 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
         push->priority = parent->priority;
     return rc;
 }
-
-/* ---- creating and reopening the flow --------------------------------------------------------- */
 
 /* Stores the parent's name, tags and arguments with the flow. A request to erase one user's data
  * can then find the flow through them. */
@@ -144,50 +139,6 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     jobq__parent_watch_after(txn, summary->id, 0);
 }
 
-/* ---- detecting a deadlock -------------------------------------------------------------------- */
-
-/* Jobs can have a group, such as a customer. If the group is "ordered", they run strictly one after
- * another. Returns the parent's group if it is ordered, or else "". */
-static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
-{
-    jobq_slice ordered_group = jobq__slice_text("");
-    jobq_batch found = {0};
-    const int rc =
-        jobq__store_find(txn->store, parent->queue, jobq__slice_text(parent->id), &found);
-    jobq__shared_rules shared;
-    jobq__rule rule;
-
-    if (rc < 0 && rc != JOBQ_ENOTFOUND)
-        jobq__txn_fail(txn, rc);
-    if (rc >= 0 && found.first && found.first->group.n > 0) {
-        /* A limit may have appended a suffix to the stored name, which is removed here. */
-        const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
-
-        if (jobq__shared_rules_load(txn, &shared) &&
-            jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)
-            ordered_group = group;
-    }
-    jobq__batch_free(&found);
-    return ordered_group;
-}
-
-/* Fails the transaction if a child is in its parent's ordered group. The waiting parent keeps that
- * group's turn, so the child would never run. */
-static void reject_ordered_group_deadlock(jobq__txn *txn, const jobq_job *parent, jobq_slice group,
-                                          chunk *current)
-{
-    if (!current->ordered_group.p)
-        current->ordered_group = read_ordered_group(txn, parent);
-    if (!txn->error && jobq__slice_equal(group, current->ordered_group))
-        jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
-                                            "job \"%s\" cannot call a child job in its own ordered "
-                                            "group \"%.*s\", because each would wait for the "
-                                            "other; give the child job another group or none",
-                                            parent->id, (int)group.n, (const char *)group.p));
-}
-
-/* ---- pushing --------------------------------------------------------------------------------- */
-
 /* Returns the push of one child as bytes that the transaction owns. */
 static jobq_slice encode_child(jobq__txn *txn, const jobq__children *children, size_t index,
                                jobq_push *push_out)
@@ -224,7 +175,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
     jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
         if (push.group.n > 0)
-            reject_ordered_group_deadlock(txn, children->parent, push.group, current);
+            jobq__child_check_deadlock(txn, children->parent, push.group, &current->deadlock_cache);
         /* A queue that is full of waiting parents would otherwise deadlock. */
         push.ignore_capacity = true;
         jobq__txn_push(txn, &push);
@@ -323,4 +274,14 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
     return rc == 0 && progress.must_retry
                ? jobq__flow_retry_dead(store, parent_queue, children->flow)
                : rc;
+}
+
+int jobq__children_cancel(jobq__store *store, const jobq__children *children)
+{
+    const int rc = jobq__call_withdraw(store, children->parent->queue, children->flow,
+                                       children->generation, /* hard */ false);
+
+    if (rc == 0)
+        jobq__coordinator_catch_up(store, children->parent->queue, JOBQ__CATCH_UP_MS);
+    return rc;
 }

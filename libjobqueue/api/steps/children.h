@@ -39,4 +39,8 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
  * JOBQ_EBUSY (try again later) if its children are still being cancelled. */
 int jobq__children_push(jobq__store *store, const jobq__children *children);
 
+/* Tells the batch to cancel its unfinished children, and has that request processed at once.
+ * Returns 0 or an error code. */
+int jobq__children_cancel(jobq__store *store, const jobq__children *children);
+
 #endif
