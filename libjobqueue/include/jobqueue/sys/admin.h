@@ -5,7 +5,7 @@
  * values in both directions.
  *
  * An operation has the name of its method in snake_case, and the method's parameters in the same
- * order. api/operations/operations.c has the table.
+ * order. The files in api/operations/ define them.
  */
 #ifndef JOBQUEUE_SYS_ADMIN_H
 #define JOBQUEUE_SYS_ADMIN_H

@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The methods of PHP's and Python's Queue that find, await, cancel, retry and delete jobs.
+ *
+ * The table at the end gives each method's name, function and parameters (table.h). A function
+ * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
+ * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ *
+ * A negative return value becomes an exception. The function can then emit properties for that
+ * exception instead of a result, such as the ids that were not found.
+ */
+#include <jobqueue/filter.h>
+#include <string.h>
+
+#include "api/operations/table.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+enum { MAX_JOBS = 1000 };
+
+/* Replaces the result with a map of properties for the last error's exception. */
+static void begin_error_properties(operation_call *call)
+{
+    jobq__document_clear(&call->document);
+    call->has_error_properties = true;
+    begin_map(call);
+}
+
+/* Returns JOBQ_ENOTFOUND, and gives the exception the property `ids`: those with results[i] < 0. */
+static int fail_with_ids(operation_call *call, const char *const *ids, size_t n, const int *results)
+{
+    begin_error_properties(call);
+    jobq__emit_marker(call->out, "ids", JOBQ_FIELD_LIST);
+    for (size_t i = 0; i < n; i++)
+        if (results[i] < 0)
+            jobq__emit_string(call->out, NULL, ids[i]);
+    jobq__emit_marker(call->out, NULL, JOBQ_FIELD_LIST_END);
+    end_map(call);
+    return JOBQ_ENOTFOUND;
+}
+
+static int find_job(operation_call *call)
+{
+    jobq_info *job = NULL;
+    const int rc = jobq_queue_find(call->handle, TEXT(call->id), &job);
+
+    if (rc == 0)
+        jobq__emit_job(call->out, NULL, job, /* payload_error */ NULL);
+    jobq_info_free(job);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+static void emit_step(const jobq_step_info *step, void *user_data)
+{
+    operation_call *call = user_data;
+
+    jobq__emit_map(call->out, NULL, JOBQ_RECORD_STEP);
+    jobq_step_fields(step, /* value_error_name */ NULL, call->out);
+    end_map(call);
+}
+
+static int list_steps(operation_call *call)
+{
+    const int rc = jobq_queue_steps(call->handle, call->id.string, emit_step, call);
+
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
+}
+
+/* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
+ * `job` is NULL for a flow (a chain, batch or graph of jobs). Returns that error's code. */
+static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
+{
+    struct jobq_error error;
+
+    jobq__error_save(&error); /* jobq__emit_job clears the last error */
+    begin_error_properties(call);
+    jobq__emit_string(call->out, "reason", reason ? reason : "");
+    if (job)
+        jobq__emit_job(call->out, "info", job, /* payload_error */ NULL);
+    end_map(call);
+    return jobq__error_restore(&error);
+}
+
+static int reply_result(operation_call *call, const jobq_info *job)
+{
+    const char *error = NULL;
+    size_t n = 0;
+    int format = 0;
+    const void *body = jobq_info_result(job, &n, &format, &error);
+
+    JOBQ__EMIT(call->out, .type = JOBQ_FIELD_VALUE, .string = body, .length = n, .integer = format);
+    if (!error)
+        return 0;
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, "result", strlen("result"),
+                                   "the result could not be stored: %s", error);
+}
+
+static int wait_for_job(operation_call *call, int64_t timeout_ms)
+{
+    jobq_info *job = NULL;
+    int rc = jobq_queue_wait(call->handle, TEXT(call->id), timeout_ms, &job);
+
+    if (rc == 0)
+        rc = reply_result(call, job);
+    else if (rc == JOBQ_EDEAD)
+        rc = fail_dead(call, jobq_info_text(job, JOBQ_INFO_REASON, NULL), job);
+    jobq_info_free(job);
+    return rc;
+}
+
+static int wait_for_flow(operation_call *call, int64_t timeout_ms)
+{
+    jobq_flow_status status = {0};
+    const int rc = jobq_queue_wait_flow(call->handle, TEXT(call->id), timeout_ms, &status);
+
+    if (rc == 0)
+        emit_flow(call, &status);
+    return rc == JOBQ_EDEAD ? fail_dead(call, jobq_flow_state_name(status.state), NULL) : rc;
+}
+
+static int wait_for_job_or_flow(operation_call *call, int64_t timeout_ms)
+{
+    return jobq_id_is_flow(TEXT(call->id)) ? wait_for_flow(call, timeout_ms)
+                                           : wait_for_job(call, timeout_ms);
+}
+
+/* Waits for a job or flow. After a POSIX signal, it checks once more without waiting, so that the
+ * interruption looks like a timeout. The binding then runs its signal handlers and waits again. */
+static int wait_for_end(operation_call *call)
+{
+    int rc = wait_for_job_or_flow(call, call->duration.integer);
+
+    while (rc == JOBQ_EINTR)
+        rc = wait_for_job_or_flow(call, /* timeout_ms */ 0);
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
+}
+
+/* Builds the filter from the arguments. An explicit newer_than of 0 becomes 1 ms, because in a
+ * filter 0 means "not set" and would match every job. */
+static jobq_filter make_filter(const operation_call *call)
+{
+    return (jobq_filter){.size = sizeof(jobq_filter),
+                         .queue = call->queue.string,
+                         .state = call->state.string,
+                         .name = call->name.string,
+                         .tag = call->tag.string,
+                         .arg = call->arg.string,
+                         .group = call->group.string,
+                         .reason = call->reason.string,
+                         .search = call->search.string,
+                         .worker = call->worker.string,
+                         .larger_than = call->larger_than.integer,
+                         .older_than_ms = call->older_than.integer,
+                         .newer_than_ms = call->newer_than.is_set && !call->newer_than.integer
+                                              ? 1
+                                              : call->newer_than.integer};
+}
+
+static int list_jobs(operation_call *call)
+{
+    const int64_t limit = call->limit.integer;
+    const jobq_filter filter = make_filter(call);
+    const jobq_scan_options options = {.after = call->after.string, .expected = (size_t)limit};
+    const jobq_info *job;
+    jobq_scan *scan;
+    int rc;
+
+    if (limit < 1 || limit > MAX_JOBS)
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %lld", MAX_JOBS,
+                                   (long long)limit);
+    rc = jobq_scan_start(call->handle, &filter, &options, &scan);
+    if (rc < 0)
+        return rc;
+    for (int64_t i = 0; i < limit && (job = jobq_scan_next(scan)) != NULL; i++)
+        jobq__emit_job(call->out, NULL, job, /* payload_error */ NULL);
+    return jobq_scan_finish(scan, NULL);
+}
+
+/* Builds a bulk cancellation, retry or deletion. Some options concern steps, the parts of a handler
+ * whose results are stored:
+ *
+ *     step, fresh   a retry runs the job again from this step, or from the beginning
+ *     without_undo  a deletion includes jobs that may still have to compensate for their steps
+ *     hard          a cancellation interrupts and then kills a running handler */
+static jobq_action make_action(const operation_call *call, jobq_action_kind kind)
+{
+    /* An empty list of ids must select nothing, whereas NULL would select by the filter. */
+    static const char *const no_ids[1];
+    /* An explicit older_than of 0 leaves the filter empty, but does ask for every job. */
+    const bool allows_empty_filter = call->all.integer || call->older_than.is_set;
+
+    return (jobq_action){.kind = kind,
+                         .ids = call->ids.is_set && !call->ids.ids ? no_ids : call->ids.ids,
+                         .id_count = call->ids.id_count,
+                         .step = call->step.string,
+                         .all = allows_empty_filter,
+                         .dry_run = call->dry_run.integer,
+                         .fresh = call->fresh.integer,
+                         .without_undo = call->without_undo.integer,
+                         .hard = call->hard.integer};
+}
+
+/* Sets and returns the error for a job whose unique key another job holds. */
+static int fail_with_key_conflict(operation_call *call, const char *id)
+{
+    const int result = JOBQ_EEXISTS;
+
+    return jobq_queue_partial_error(call->handle, &id, 1, &result);
+}
+
+/* Returns the final result of an action that has returned `rc`. It is an error if some jobs could
+ * not be processed. An action by filter reports a unique key conflict in conflict_id, and an action
+ * by ids has a code for each id in `results`. */
+static int report_partial_failure(operation_call *call, const jobq_action *action, int rc)
+{
+    if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
+        return fail_with_key_conflict(call, action->conflict_id);
+    if (rc < 0)
+        return rc;
+    rc = jobq_queue_partial_error(call->handle, action->ids, action->id_count, action->results);
+    return rc == JOBQ_ENOTFOUND
+               ? fail_with_ids(call, action->ids, action->id_count, action->results)
+               : rc;
+}
+
+/* Emits the number of jobs that a bulk action has affected. If the action was incomplete, the
+ * counts become properties of the exception instead. */
+static int reply_action(operation_call *call, const jobq_action *action, int rc)
+{
+    if (rc == JOBQ_EINCOMPLETE) {
+        begin_error_properties(call);
+        jobq__emit_int(call->out, "affected", action->affected);
+        jobq__emit_int(call->out, "skipped", action->skipped);
+        end_map(call);
+    }
+    if (rc < 0)
+        return rc;
+    jobq__emit_int(call->out, NULL, action->affected);
+    return 0;
+}
+
+/* Cancels, retries or deletes the jobs that the ids or the filter select, and emits their
+ * number. */
+static int run_action(operation_call *call, jobq_action_kind kind)
+{
+    const jobq_filter filter = make_filter(call);
+    jobq_action action = make_action(call, kind);
+    int rc;
+
+    action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
+    if (!action.results)
+        return jobq__error_nomem();
+
+    /* A deletion by age also removes the finished jobs whose retention has expired. */
+    if (kind == JOBQ_ACTION_DELETE && call->older_than.is_set)
+        rc = jobq_queue_prune(call->handle, &filter, &action);
+    else
+        rc = jobq_queue_apply(call->handle, &filter, &action);
+    rc = report_partial_failure(call, &action, rc);
+    /* The library counts skipped jobs only for an action by filter. */
+    for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
+        action.skipped += action.results[i] < 0;
+    jobq__free(action.results);
+    return reply_action(call, &action, rc);
+}
+
+static int cancel_jobs(operation_call *call)
+{
+    return run_action(call, JOBQ_ACTION_CANCEL);
+}
+
+static int retry_jobs(operation_call *call)
+{
+    return run_action(call, JOBQ_ACTION_RETRY);
+}
+
+static int delete_jobs(operation_call *call)
+{
+    return run_action(call, JOBQ_ACTION_DELETE);
+}
+
+static int clear_queue(operation_call *call)
+{
+    jobq_action action = {.without_undo = call->without_undo.integer};
+
+    return reply_action(call, &action,
+                        jobq_queue_clear_with(call->handle, TEXT(call->queue), &action));
+}
+
+#define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
+#define JOB_FILTER                                                                                 \
+    NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING), NULLABLE(group, STRING), \
+        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION),        \
+        NULLABLE(newer_than, DURATION), NULLABLE(worker, STRING), NULLABLE(larger_than, INT)
+#define ACTION STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
+
+/* clang-format off */
+const jobq_operation jobq__job_operations[] = {
+    {"clear", clear_queue, ONE, {QUEUE, FLAG(without_undo)}},
+    {"find", find_job, ONE, {ID}},
+    {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
+    {"wait", wait_for_end, ONE,
+     {ID, PARAMETER(duration, "timeout", DURATION, /* nullable */ false, /* default */ 0)}},
+    {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER}},
+    {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(hard)}},
+    {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
+    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(without_undo)}},
+    {0},
+};
+/* clang-format on */

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The methods of PHP's and Python's Queue that concern the whole store and its workers.
+ *
+ * The table at the end gives each method's name, function and parameters (table.h). A function
+ * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
+ * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ */
+#include "api/admin/restarts.h"
+#include "api/operations/table.h"
+#include "core/queue.h"
+
+static int migrate(operation_call *call)
+{
+    return jobq_queue_migrate(call->handle);
+}
+
+static int ping(operation_call *call)
+{
+    const int64_t microseconds = jobq_queue_ping(call->handle);
+
+    return microseconds < 0 ? (int)microseconds : 0;
+}
+
+static void emit_finding(void *user_data, const jobq_finding *finding)
+{
+    operation_call *call = user_data;
+
+    begin_map(call);
+    jobq_finding_fields(finding, call->out);
+    end_map(call);
+}
+
+/* Emits the findings of `doctor`. An unusable store is not an error if a finding explains it. */
+static int list_findings(operation_call *call)
+{
+    const size_t size_before = call->document.fields.n;
+    const int rc = jobq_queue_doctor(call->handle, emit_finding, call);
+    const bool has_findings = call->document.fields.n > size_before;
+
+    return has_findings ? 0 : rc;
+}
+
+static int list_workers(operation_call *call)
+{
+    jobq_workers *workers = NULL;
+    const int rc = jobq_queue_workers(call->handle, &workers);
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        begin_map(call);
+        jobq_worker_fields(jobq_workers_get(workers, i), call->out);
+        jobq__emit_worker_status(call->out, jobq_workers_get(workers, i));
+        end_map(call);
+    }
+    jobq_workers_free(workers);
+    return rc;
+}
+
+static int restart_workers(operation_call *call)
+{
+    return jobq_queue_restart_selected(call->handle, TEXT(call->queue), TEXT(call->name));
+}
+
+/* Emits a number that grows with each restart request for all workers or for those with this name,
+ * or -1 if the store cannot be read. */
+static int read_restart_version(operation_call *call)
+{
+    const int64_t version_for_all = jobq_queue_restart_mark(call->handle).generation;
+    int64_t version_for_name = -1;
+
+    if (version_for_all >= 0)
+        version_for_name = jobq__restart_latest(call->handle->store, /* queues */ NULL, 0,
+                                                jobq__slice(TEXT(call->name)));
+    /* The sum grows whenever either version does. */
+    jobq__emit_int(call->out, NULL, version_for_name < 0 ? -1 : version_for_all + version_for_name);
+    return 0;
+}
+
+/* clang-format off */
+const jobq_operation jobq__store_operations[] = {
+    {"migrate", migrate, ONE, {NULL}},
+    {"ping", ping, ONE, {NULL}},
+    {"doctor", list_findings, MANY, {NULL}},
+    {"workers", list_workers, MANY, {NULL}},
+    {"restart_workers", restart_workers, ONE, {ANY_QUEUE, NULLABLE(name, STRING)}},
+    {"restart_version", read_restart_version, ONE, {NULLABLE(name, STRING)}},
+    {0},
+};
+/* clang-format on */
