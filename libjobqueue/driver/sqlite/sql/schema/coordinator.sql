@@ -19,26 +19,33 @@ CREATE TABLE jobqueue_kv(
 );
 CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
 
--- What has happened since the coordinator last ran. `kind` is one of:
---
--- - CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
--- - SHORTFALL: the coordinator tried to admit jobs of a group, and found job_count too few, for
---   example because they were deleted. `mark` is how many jobs had joined the group by then, from
---   which the coordinator corrects its count.
--- - MESSAGE: `data` is a request to the coordinator, such as a signal to deliver.
+-- What has happened since the coordinator last ran. `kind` is CHANGE, SHORTFALL or MESSAGE, and
+-- determines which columns are used.
 CREATE TABLE jobqueue_journal(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
     kind INTEGER NOT NULL,
+
+    -- CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
+    -- For example, the admission of a finished job becomes 0, which lets the next one run.
     old_admission INTEGER NOT NULL DEFAULT 0,
     new_admission INTEGER NOT NULL DEFAULT 0,
     event INTEGER NOT NULL DEFAULT 0,
     reason INTEGER NOT NULL DEFAULT 0,
+
+    -- SHORTFALL: the coordinator tried to admit 5 jobs of a group but found only 3, because the
+    -- others had been deleted. job_count is then 2. `mark` is how many jobs had joined the group by
+    -- then, from which the coordinator corrects its count. A MESSAGE uses it for its time instead.
     job_count INTEGER NOT NULL DEFAULT 0,
     mark INTEGER NOT NULL DEFAULT 0,
+
+    -- The group and the job that the entry is about, and that job's options.
     group_name TEXT,
     job_id TEXT,
     header BLOB,
+
+    -- MESSAGE: a request to the coordinator, such as a signal to deliver to a job. In a CHANGE,
+    -- this is the job's result.
     data BLOB
 );
 CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);

@@ -11,59 +11,50 @@
 -- Times are milliseconds since 1970. Names in braces are replaced at build time
 -- (../queries/common.sql).
 
--- `header` holds the job's options, `body` its payload, and `version` the payload's version.
---
--- Four counters say how earlier runs ended: with an error (failures), with the death of the process
--- (crashes), by the handler putting the job back (releases), or in order to wait for a time, a
--- message or child jobs (suspensions).
---
--- Most jobs leave the columns of these optional features at their defaults:
---
--- - Limits: they count jobs by group_name, such as a customer. A job with a group is "blocked"
---   until the library "admits" it, that is, lets it run, and notes that in `admission`. It then
---   goes ahead of other jobs of its priority: with priority 7, its `rank` changes from 5 to 4.
--- - Unique jobs: only one live job of a queue owns a unique_key. One more job, its "successor", can
---   wait for the started owner to release the key.
--- - Flows: `journaled` makes the job report its end, so that its chain or batch can advance.
--- - Results: `tracked` keeps the finished job, so that a client can read its result.
--- - Idempotent pushes: dedup_ms is how long the finished job's id still prevents a duplicate.
--- - Signals: a job that waits for the signal "approved" is delayed. `awaited` has the key under
---   which that signal will be stored in jobqueue_attachment.
--- - Missing handlers: snoozed_since and snoozed_for are a stopwatch for how long no worker has had
---   a handler. They hold its last start (0 while stopped) and the time measured before that start.
+-- An ordinary job leaves most columns at their defaults.
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
-    -- LIVE (ready, delayed, blocked or reserved), DONE or DEAD.
+    -- LIVE (unfinished), DONE or DEAD (failed permanently).
     state INTEGER NOT NULL DEFAULT {LIVE},
-    -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor, which waits for its unique key.
+    -- Only one live job of a queue owns a unique_key (KEY_OWNED), until it ends or gives the key up
+    -- (KEY_RELEASED). One more job, its "successor", can wait for the key (KEY_AWAITED).
     key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
-    -- 2 * (9 - priority), plus 1 unless the job is admitted. Ascending order is delivery order.
+    -- The priority as a sort key, lowest first: 2 * (9 - priority) + 1. A job that has waited for a
+    -- limit loses the + 1 when it may run, and so goes ahead of other jobs of its priority.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     -- The job was recovered from a worker whose lease expired.
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
     has_detail INTEGER NOT NULL DEFAULT 0,
-    -- The job may have rows in jobqueue_attachment.
+    -- The job may have saved intermediate results or messages in jobqueue_attachment.
     has_attachments INTEGER NOT NULL DEFAULT 0,
     -- A pending cancel request. 1: cooperative. 2: hard, which interrupts the handler.
     cancel INTEGER NOT NULL DEFAULT 0,
+    -- The version of the payload's format.
     version INTEGER NOT NULL,
-    -- deliveries and fence do not include the current reservation. The fence counts deliveries too,
-    -- but is never reset, so it can serve as a fencing token.
+
+    -- Both count how often workers have reserved the job, without the current reservation. A manual
+    -- retry resets `deliveries`. `fence` only grows, so it can serve as a fencing token.
     deliveries INTEGER NOT NULL DEFAULT 0,
     fence INTEGER NOT NULL DEFAULT 0,
+    -- Runs that ended with an error.
     failures INTEGER NOT NULL DEFAULT 0,
+    -- Runs during which the process died.
     crashes INTEGER NOT NULL DEFAULT 0,
+    -- Runs in which the handler put the job back.
     releases INTEGER NOT NULL DEFAULT 0,
+    -- Runs that ended in order to wait for a time, a message or child jobs.
     suspensions INTEGER NOT NULL DEFAULT 0,
     -- Consecutive deliveries whose lease expired before the job started.
     stalls INTEGER NOT NULL DEFAULT 0,
-    -- How often the job was postponed because a worker had no handler for it. jobq_counters
-    -- describes the two times.
+    -- How often the job was postponed because a worker had no handler for it.
     snoozes INTEGER NOT NULL DEFAULT 0,
+    -- A stopwatch for how long no worker has had a handler: its last start (0 while it is stopped),
+    -- and the time measured before that start.
     snoozed_since INTEGER NOT NULL DEFAULT 0,
     snoozed_for INTEGER NOT NULL DEFAULT 0,
+
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
@@ -73,25 +64,36 @@ CREATE TABLE jobqueue_job(
     died_at INTEGER,
     -- When a done or dead job is deleted. NULL: never.
     keep_until INTEGER,
-    -- The JOBQ_ADMISSION_* flags. A job that has a group is blocked until it is admitted.
+
+    -- How the job counts against the limits of its group (JOBQ_ADMISSION_* flags). 0: not at all.
     admission INTEGER NOT NULL DEFAULT 0,
-    -- 1: the end of the job is reported in jobqueue_journal.
+    -- The job reports its end in jobqueue_journal, so that its batch or chain can advance.
     journaled INTEGER NOT NULL DEFAULT 0,
-    -- The push options `track` and `idempotent_for`.
+    -- The finished job is kept, so that a client can read its result.
     tracked INTEGER NOT NULL DEFAULT 0,
+    -- How long the finished job's id still prevents a duplicate push.
     dedup_ms INTEGER NOT NULL DEFAULT 0,
-    -- The key of the attachment whose write ends the job's delay.
+    -- If the job waits for a message, such as "approved", the key that the message will have in
+    -- jobqueue_attachment. Writing that key ends the job's delay.
     awaited BLOB,
+    -- The group, such as a customer, whose concurrency and rate limits apply to the job.
     group_name TEXT,
+
     id TEXT NOT NULL,
     name TEXT NOT NULL,
     unique_key TEXT,
+    -- The job's options and its payload.
     header BLOB,
     body BLOB
 );
+
 CREATE UNIQUE INDEX jobqueue_job_id ON jobqueue_job(id);
+-- Allows one owner and one successor for each unique key.
 CREATE UNIQUE INDEX jobqueue_job_unique ON jobqueue_job(queue, key_state, unique_key)
-    WHERE unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
+    WHERE unique_key IS NOT NULL
+        AND state = {LIVE}
+        AND key_state <> {KEY_RELEASED};
+-- For listing and counting jobs.
 CREATE INDEX jobqueue_job_queue ON jobqueue_job(queue);
 CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE};
 CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, reason, died_at, seq, state)
@@ -101,19 +103,26 @@ CREATE INDEX jobqueue_job_dead ON jobqueue_job(reason, died_at, seq, state) WHER
 CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
-
 -- When a job releases its unique key, its successor acquires the key and is scheduled.
 CREATE TRIGGER jobqueue_key_released AFTER UPDATE OF state, key_state ON jobqueue_job
-WHEN old.unique_key IS NOT NULL AND old.state = {LIVE} AND old.key_state = {KEY_OWNED}
+WHEN old.unique_key IS NOT NULL
+    AND old.state = {LIVE}
+    AND old.key_state = {KEY_OWNED}
     AND (new.state <> {LIVE} OR new.key_state = {KEY_RELEASED})
 BEGIN
     -- The test for KEY_RELEASED is redundant, but SQLite needs it to use the partial index.
     INSERT INTO jobqueue_delayed(due, seq, queue, rank)
     SELECT available_at, seq, queue, rank FROM jobqueue_job
-    WHERE queue = old.queue AND unique_key = old.unique_key
-        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED};
+    WHERE queue = old.queue
+        AND unique_key = old.unique_key
+        AND state = {LIVE}
+        AND key_state <> {KEY_RELEASED}
+        AND key_state = {KEY_AWAITED};
 
     UPDATE jobqueue_job SET key_state = {KEY_OWNED}
-    WHERE queue = old.queue AND unique_key = old.unique_key
-        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED};
+    WHERE queue = old.queue
+        AND unique_key = old.unique_key
+        AND state = {LIVE}
+        AND key_state <> {KEY_RELEASED}
+        AND key_state = {KEY_AWAITED};
 END;

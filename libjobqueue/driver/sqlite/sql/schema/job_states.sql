@@ -37,14 +37,14 @@ CREATE TABLE jobqueue_delayed(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 
--- Jobs that wait for a concurrency limit, a rate limit or their group's turn. If a customer's
--- exports have a limit of their own, they get a suffix on group_name, so that they do not hold up
--- the customer's other jobs. LANE_MAX is the longest name with a suffix. RANKS is the number of
--- possible ranks, so subtracting it puts a job ahead of every priority.
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
+    -- The group, such as a customer. If its exports have a limit of their own, their group_name has
+    -- a suffix, so that they do not hold up its other jobs. LANE_MAX includes the suffix.
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
-    -- The job's rank, minus RANKS if it goes ahead of the other jobs of its group.
+    -- To put a job ahead of every priority in its group, the number of possible ranks (RANKS) is
+    -- subtracted from its rank.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     seq INTEGER NOT NULL,

@@ -3,22 +3,21 @@
 -- The table of queues. A row is created when a queue is first used. Times are milliseconds since
 -- 1970.
 
--- `capacity` limits the number of jobs in the queue.
---
--- The coordinator is the part of the library that applies a queue's concurrency and rate limits,
--- fires its schedules and advances its flows (chains and batches). Any worker can run it, so the
--- three `claim` columns form an expiring lock that lets one do so at a time.
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     name TEXT NOT NULL UNIQUE,
-    -- NULL: never set. 0: unlimited.
+    -- The largest number of jobs that the queue accepts. NULL: never set. 0: unlimited.
     capacity INTEGER,
-    -- A lower bound of the free capacity. The jobs are counted again when it reaches 0.
+    -- How many more jobs are certain to fit. Each push decrements it, and the jobs are counted
+    -- again only when it reaches 0.
     remaining INTEGER NOT NULL DEFAULT 0,
     -- When maintenance next checks whether the queue is unused.
     check_at INTEGER NOT NULL DEFAULT 0,
-    -- The coordinator's lock: its token (0: none), length and end (doc/internals/coordination.md).
+
+    -- The rest belongs to the coordinator, the background task that applies the queue's limits,
+    -- fires its schedules and advances its batches and chains. Any worker can run it, after taking
+    -- this expiring lock: the holder's token (0: none), the lock's duration, and its end.
     claim INTEGER NOT NULL DEFAULT 0,
     claim_ms INTEGER NOT NULL DEFAULT 0,
     claimed_until INTEGER NOT NULL DEFAULT 0,

@@ -20,21 +20,17 @@ SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_v
 -- The current time in milliseconds since 1970. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
 CREATE VIEW jobqueue_clock AS
+-- %s is whole seconds. %f is SS.SSS, so its milliseconds start at the fourth character.
 SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
     + CAST(substr(strftime('%f', 'now'), 4) AS INTEGER) AS now;
 
 -- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
 -- out.
---
--- - A group is a set of jobs that share limits, such as one customer's. Such a job is blocked until
---   the limits "admit" it, which sets a bit in `admission`.
--- - `rank` is the sort key: 2 * (TOP_PRIORITY - priority), plus 1 unless the job has been admitted.
---   Admitted jobs thus go first within their priority.
--- - `deliveries` counts how often workers have fetched the job. `fence` does too, but a manual
---   retry does not reset it. Both are stored without the current reservation, which is added here.
 DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
-SELECT j.id, q.name AS queue, j.name,
+SELECT j.id,
+    q.name AS queue,
+    j.name,
     CASE
         WHEN j.state = {DONE} THEN 'done'
         WHEN j.state = {DEAD} THEN 'dead'
@@ -43,26 +39,39 @@ SELECT j.id, q.name AS queue, j.name,
         WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
             SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
         ) THEN 'delayed'
+        -- A job with a group, such as a customer, waits until the group's limits "admit" it.
         WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMISSION_ADMITTED} THEN 'blocked'
         ELSE 'ready'
     END AS state,
-    w.id AS reserved_by, {TOP_PRIORITY} - j.rank / 2 AS priority, j.version,
+    w.id AS reserved_by,
+    -- `rank` is the sort key, lowest first. Each priority has two ranks.
+    {TOP_PRIORITY} - j.rank / 2 AS priority,
+    j.version,
     j.failures + j.crashes + 1 AS attempt,
+    -- The stored count does not include the current reservation, so add 1 if there is one.
     j.deliveries + (r.seq IS NOT NULL) AS deliveries,
-    j.failures, j.crashes, j.releases, j.suspensions, j.stalls,
+    j.failures,
+    j.crashes,
+    j.releases,
+    j.suspensions,
+    j.stalls,
+    -- Like `deliveries`, but a manual retry does not reset it.
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
     strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
     strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
+        -- WHEN code THEN 'name', for each reason why a job can be dead.
         {REASON_CASES}
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
     j.unique_key,
-    -- char(1) is the internal group in which jobs without a group wait for a limit.
+    -- The group as it was pushed. Limits can add a suffix to it, and put jobs without a group into
+    -- the internal group char(1).
     nullif({group_without_suffix}, char(1)) AS group_name,
-    -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
+    -- JSON is shown as text, and MessagePack in hexadecimal. A longer body that starts with an
+    -- ASCII byte must be JSON, because in MessagePack such a byte is a complete value.
     CASE WHEN length(j.body) > 1 AND j.body < x'80' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
         AS payload
 FROM jobqueue_job j
@@ -83,8 +92,14 @@ SELECT q.id AS queue,
     + (SELECT count(*) FROM jobqueue_blocked WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_worker w
        CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD}
-       AND reason <> {REASON_CANCELLED})
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND unique_key IS NOT NULL
-       AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED}) AS size
+    + (SELECT count(*) FROM jobqueue_job
+       WHERE queue = q.id
+           AND state = {DEAD}
+           AND reason <> {REASON_CANCELLED})
+    + (SELECT count(*) FROM jobqueue_job
+       WHERE queue = q.id
+           AND unique_key IS NOT NULL
+           AND state = {LIVE}
+           AND key_state <> {KEY_RELEASED}
+           AND key_state = {KEY_AWAITED}) AS size
 FROM jobqueue_queue q;

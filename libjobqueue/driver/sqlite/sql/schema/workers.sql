@@ -4,8 +4,7 @@
 -- stated otherwise.
 
 -- A worker renews its lease with each heartbeat. If the lease expires, its reserved jobs are
--- rescued (made ready again), and those listed in `running` count as crashed. The columns from
--- `host` on describe the worker; `label` is its name.
+-- rescued (made ready again).
 CREATE TABLE jobqueue_worker(
     key INTEGER PRIMARY KEY,
     id TEXT NOT NULL UNIQUE,
@@ -13,11 +12,15 @@ CREATE TABLE jobqueue_worker(
     boot TEXT NOT NULL,
     -- Milliseconds since boot, so that changing the wall clock does not affect leases.
     lease_expires_at INTEGER NOT NULL CHECK(typeof(lease_expires_at) = 'integer'),
+    -- The lease's duration in milliseconds.
     lease INTEGER NOT NULL,
     -- Jobs were rescued from this worker since its last heartbeat.
     rescued INTEGER NOT NULL DEFAULT 0,
-    -- The lease tokens of the running jobs, 24 bytes each.
+    -- The reserved jobs that have started, as tokens of 24 bytes each. If the lease expires, only
+    -- these count as crashed.
     running BLOB,
+
+    -- What the worker reports about itself. `label` is its name.
     host TEXT,
     pid INTEGER,
     queues TEXT,
@@ -37,6 +40,7 @@ CREATE TABLE jobqueue_control(
     value INTEGER NOT NULL CHECK(value BETWEEN 0 AND 1 << 47)
 ) WITHOUT ROWID;
 
+-- The paused queues.
 CREATE TABLE jobqueue_pause(
     -- The empty string means all queues.
     queue TEXT PRIMARY KEY,
