@@ -6,7 +6,7 @@
  * holds a lower bound of the free capacity: each push decrements it, and finished jobs leave it
  * alone. The jobs are counted only when it reaches 0.
  */
-#include "driver/sqlite/sql/queries/stats.sql.inc"
+#include "driver/sqlite/sql/queries/capacity.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 static int get_or_set_capacity(sqlite_store *store, jobq_capacity_params *params)

@@ -7,8 +7,8 @@
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sql/queries/job_details.sql.inc"
 #include "driver/sqlite/sql/queries/restore.sql.inc"
-#include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* Adds a job to the table of jobs that wait for a limit. A trigger counts each insert into that

@@ -12,6 +12,7 @@
 
 #include "driver/schema.h"
 #include "driver/sqlite/sql/queries/application.sql.inc"
+#include "driver/sqlite/sql/queries/planner_statistics.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"

@@ -12,6 +12,7 @@
  * through has an admission: flags that make it occupy a slot of the limit. Releasing the slot is
  * written to the journal, the queue's event log, so that the group's next job can run.
  */
+#include "driver/sqlite/sql/queries/job_details.sql.inc"
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

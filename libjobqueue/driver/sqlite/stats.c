@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Counts jobs and lists queue names, for statistics and monitoring. Each operation runs a query of
- * sql/queries/stats.sql, and converts its rows with a function that the SQL drivers share.
+ * stats.sql or backlog.sql, and converts its rows with a function that the SQL drivers share.
  */
+#include "driver/sqlite/sql/queries/backlog.sql.inc"
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

@@ -16,6 +16,7 @@
  * A due time of 0 means never.
  */
 #include "driver/sqlite/sql/queries/wait.sql.inc"
+#include "driver/sqlite/sql/queries/watch.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "driver/watch.h"
 #include "util/fd.h"
