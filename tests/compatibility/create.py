@@ -13,7 +13,12 @@ ENTER = (
 NEUTRAL_HOST = ["unshare", "--map-root-user", "--uts", "--mount", "bash", "-ec", ENTER, str(ROOT)]
 # Later migrations must be added here when they are released.
 MIGRATIONS = [
-    "driver/mysql/sql/schema.sql",
+    "driver/mysql/sql/schema/activity.sql",
+    "driver/mysql/sql/schema/capacity.sql",
+    "driver/mysql/sql/schema/coordinator.sql",
+    "driver/mysql/sql/schema/job.sql",
+    "driver/mysql/sql/schema/job_data.sql",
+    "driver/mysql/sql/schema/workers.sql",
     "driver/pgsql/sql/schema.sql",
     "driver/sqlite/sql/schema/queue.sql",
     "driver/sqlite/sql/schema/job.sql",

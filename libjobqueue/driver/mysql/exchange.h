@@ -34,7 +34,7 @@ static inline bool settles_without_lock_wait(const jobq_exchange *exchange)
 
 /* ---- reading reserved jobs, for both paths (reserve.c) --------------------------------------- */
 
-/* The positions of the columns in the row of a reserved job. sql/schema.sql describes them. */
+/* The positions of the columns in the row of a reserved job. sql/schema/ describes them. */
 enum {
     JOB_SEQ,  /* the primary key */
     JOB_RANK, /* encodes the priority */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal interface of the driver for MariaDB and MySQL. A job is one row of jobqueue_job from its
- * push to its deletion, and `seq` is its primary key. sql/schema.sql describes the tables, and the
+ * push to its deletion, and `seq` is its primary key. sql/schema/ describes the tables, and the
  * SQL_* macros are generated from sql/queries/. Unless stated otherwise, a function returns 0 or a
  * negative error code.
  */

@@ -30,7 +30,7 @@ static int set_job_args(mysql_store *store, const jobq_record *job, mysql_arg *r
 }
 
 /* Inserts the attachments of the job with primary key `seq`, and the two marker rows that always
- * enclose them (sql/schema.sql). There may be many large values, so each gets a new timeout. */
+ * enclose them (sql/schema/). There may be many large values, so each gets a new timeout. */
 static int restore_attachments(mysql_store *store, const jobq_record *job, int64_t seq)
 {
     int rc = jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD,

@@ -10,8 +10,16 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/schema.sql.inc"
 
+/* No table depends on another, or needs an initial row or a particular AUTO_INCREMENT value, so the
+ * store works after TRUNCATE or a schema-only restore. CHECK constraints reject only values that
+ * would make queries overflow or miss a row. */
 static const char schema_sql[] =
-#include "driver/mysql/sql/schema.sql.inc"
+#include "driver/mysql/sql/schema/activity.sql.inc"
+#include "driver/mysql/sql/schema/capacity.sql.inc"
+#include "driver/mysql/sql/schema/coordinator.sql.inc"
+#include "driver/mysql/sql/schema/job.sql.inc"
+#include "driver/mysql/sql/schema/job_data.sql.inc"
+#include "driver/mysql/sql/schema/workers.sql.inc"
     ;
 static const char view_sql[] =
 #include "driver/mysql/sql/views.sql.inc"

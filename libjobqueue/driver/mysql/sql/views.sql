@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Jobs in readable form, for ad hoc queries. The driver does not use this view. Times are UTC.
--- schema.sql explains the columns and the values of state_or_worker.
+-- schema/job.sql explains the columns and the values of state_or_worker.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW jobqueue_jobs AS
 SELECT
     CONVERT(j.id USING utf8mb4) COLLATE utf8mb4_bin AS id,
@@ -17,7 +17,7 @@ SELECT
         ELSE 'ready'
     END AS state,
     CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
-    -- Each priority has two ranks, and the highest priority has the lowest.
+    -- Ranks 0 and 1 are priority 9, ranks 2 and 3 are priority 8, and so on.
     {TOP_PRIORITY} - j.rank DIV 2 AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
@@ -27,11 +27,13 @@ SELECT
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
+        -- Expands to a WHEN with the name of each reason for which a job can die.
         {REASON_CASES}
         ELSE CAST(j.reason AS CHAR)
     END AS reason,
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
-    -- 0x01 is the internal group in which jobs without a group wait for a limit.
+    -- The group with which the job was pushed. Limits may have added a suffix to the stored name,
+    -- or have put a job that had no group into the internal group 0x01.
     CONVERT(NULLIF({group_without_suffix}, X'01') USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
     -- JSON is shown as text, and MessagePack in hexadecimal. In MessagePack, a first byte below
     -- 0x80 is a complete value, so a longer body that starts with one is JSON.
