@@ -9,9 +9,20 @@
 -- statement-based logging, and the driver uses the function only if logging is off or row-based
 -- (tx_statement.c).
 CREATE FUNCTION jobqueue_push(
-    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
-    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
-    p_tracked BOOLEAN, p_dedup_ms BIGINT, p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN
+    p_id VARBINARY(128),
+    p_queue VARBINARY(129),
+    p_name VARBINARY(255),
+    p_version INT,
+    p_rank INT,
+    p_delay_ms BIGINT,
+    p_at BIGINT,
+    p_group VARBINARY(128),
+    p_journaled BOOLEAN,
+    p_tracked BOOLEAN,
+    p_dedup_ms BIGINT,
+    p_header LONGBLOB,
+    p_body LONGBLOB,
+    p_deferred BOOLEAN
 )
 RETURNS VARBINARY(145)
 SQL SECURITY INVOKER NOT DETERMINISTIC READS SQL DATA

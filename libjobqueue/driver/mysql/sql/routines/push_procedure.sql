@@ -7,9 +7,20 @@
 -- connection leads to another database than the workers use. The procedure then does nothing and
 -- returns no row.
 CREATE PROCEDURE jobqueue_push(
-    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
-    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
-    p_tracked BOOLEAN, p_dedup_ms BIGINT, p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN,
+    p_id VARBINARY(128),
+    p_queue VARBINARY(129),
+    p_name VARBINARY(255),
+    p_version INT,
+    p_rank INT,
+    p_delay_ms BIGINT,
+    p_at BIGINT,
+    p_group VARBINARY(128),
+    p_journaled BOOLEAN,
+    p_tracked BOOLEAN,
+    p_dedup_ms BIGINT,
+    p_header LONGBLOB,
+    p_body LONGBLOB,
+    p_deferred BOOLEAN,
     p_is_expected_database BOOLEAN
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
