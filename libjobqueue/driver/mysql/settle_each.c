@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 #include "driver/mysql/settle.h"
-#include "driver/mysql/sql/queries/settle.sql.inc"
+#include "driver/mysql/sql/queries/settle_each.sql.inc"
 
 /* A job's row, which this transaction has locked. */
 typedef struct {

@@ -9,7 +9,7 @@
  */
 #include "driver/mysql/settle.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/settle.sql.inc"
+#include "driver/mysql/sql/queries/settle_statement.sql.inc"
 
 /* Whether the settlement's statement stores values that differ from job to job. */
 static bool has_per_job_data(const jobq_settlement *settlement)

@@ -6,7 +6,7 @@
  * the successor (unique.c), and cannot run until the first job ends and releases the key.
  */
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/unique.sql.inc"
+#include "driver/mysql/sql/queries/successor.sql.inc"
 
 /* Makes a successor the owner of its key. The first UPDATE matches only a job without a group. A
  * job with one is subject to the group's limits, which learn of it from an entry in the journal

@@ -13,6 +13,7 @@
 -- {x} inserts a constant or a fragment of this file, an included file or common.sql, which explains
 -- the notation.
 
+-- include: listed_queues.sql
 -- include: status.sql
 -- include: reserve.sql
 

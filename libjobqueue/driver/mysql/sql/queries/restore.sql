@@ -1,8 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts jobs exactly as another store has returned them, when a store is copied (restore.c). Most
--- columns are copied. The last eight exist only in this driver and are derived from the job's
--- state. common.sql explains the notation, and ../schema.sql the columns.
+-- Inserts jobs exactly as another store has returned them, when a store is copied (restore.c).
+-- ../schema/job.sql describes the columns.
+--
+-- Most columns are copied. Those that exist only in this driver are derived from :state, the state
+-- that the API reports. No restored job is reserved. For example:
+--
+--   :state    state_or_worker   due            due_state
+--   READY     STATE_READY       NULL           STATE_DELAYED (the column's default)
+--   DELAYED   STATE_DELAYED     available_at   STATE_DELAYED
+--   DONE      STATE_DONE        :keep_until    STATE_DONE
+--
+-- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
 
 -- name: jobs_restore
 -- The row in [brackets] is repeated for each job. A value can refer to the columns before it.
@@ -12,39 +21,75 @@
 -- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
 -- params: unique_role, goes_first, has_attachments, queue, history
 INSERT INTO jobqueue_job (
-    queue, id, name, unique_key, group_name, header, body, awaited, error, result, history,
-    {counter_columns}, `rank`, version, available_at, died_at, reason, rescued, cancel, admission,
-    journaled, tracked, dedup_ms, has_attachments, key_state, has_successor, state_or_worker, due,
-    due_state, keep_until, block_key, category
+    -- Copied from the parameters of the same names:
+    queue, id, name, unique_key, group_name,
+    header, body, awaited, error, result, history,
+    deliveries, failures, crashes, releases, stalls,
+    snoozes, snoozed_since, snoozed_for,
+    fence, enqueued_at, deadline_base, suspensions,
+    `rank`, version, available_at, died_at, reason,
+    rescued, cancel, admission, journaled, tracked, dedup_ms, has_attachments,
+    -- Derived:
+    key_state, has_successor, state_or_worker, due, due_state, keep_until, block_key, category
 ) VALUES [(
-    :queue, :id, :name, :unique_key, :group_name, :header, :body, :awaited, :error, :result,
-    :history, :deliveries, :failures, :crashes, :releases, :stalls, :snoozes, :snoozed_since,
-    :snoozed_for, :fence, :enqueued_at, :deadline_base, :suspensions, :rank, :version,
-    :available_at, :died_at, :reason, :rescued, :cancel, :admission, :journaled, :tracked,
-    :dedup_ms, :has_attachments,
-    -- key_state: whether the job owns its unique key or waits for it
-    CASE :unique_role WHEN {UNIQUE_OWNER} THEN {KEY_OWNER}
-        WHEN {UNIQUE_SUCCESSOR} THEN {KEY_SUCCESSOR} END,
-    -- has_successor: set for every owner, because a job that waits for its key is restored later
-    key_state <=> {KEY_OWNER},
-    -- state_or_worker: the stored form of the API's state; no restored job is reserved
-    CASE :state WHEN {READY} THEN IF(rescued, {STATE_RESCUED}, {STATE_READY})
+    :queue, :id, :name, :unique_key, :group_name,
+    :header, :body, :awaited, :error, :result, :history,
+    :deliveries, :failures, :crashes, :releases, :stalls,
+    :snoozes, :snoozed_since, :snoozed_for,
+    :fence, :enqueued_at, :deadline_base, :suspensions,
+    :rank, :version, :available_at, :died_at, :reason,
+    :rescued, :cancel, :admission, :journaled, :tracked, :dedup_ms, :has_attachments,
+
+    -- key_state: the job owns its unique key, or is the "successor" that waits for that key.
+    CASE :unique_role
+        WHEN {UNIQUE_OWNER} THEN {KEY_OWNER}
+        WHEN {UNIQUE_SUCCESSOR} THEN {KEY_SUCCESSOR}
+    END,
+
+    -- has_successor: set for every owner, because a successor may be restored later. If none is,
+    -- the flag only costs a lookup when the owner ends.
+    IF(key_state = {KEY_OWNER}, 1, 0),
+
+    -- state_or_worker: a `rescued` job is ready again after its worker died.
+    CASE :state
+        WHEN {READY} THEN IF(rescued, {STATE_RESCUED}, {STATE_READY})
         WHEN {DELAYED} THEN IF(key_state = {KEY_SUCCESSOR}, {STATE_SUCCESSOR}, {STATE_DELAYED})
-        WHEN {BLOCKED} THEN {STATE_BLOCKED} WHEN {DONE} THEN {STATE_DONE} ELSE {STATE_DEAD} END,
-    -- due: when a delayed job becomes ready, a done job expires, or a dead job died
-    CASE state_or_worker WHEN {STATE_DELAYED} THEN available_at WHEN {STATE_DONE} THEN :keep_until
-        WHEN {STATE_DEAD} THEN died_at END,
-    -- due_state: which of those times `due` is; STATE_DELAYED is also the default
-    CASE WHEN due IS NULL THEN {STATE_DELAYED}
+        WHEN {BLOCKED} THEN {STATE_BLOCKED}
+        WHEN {DONE} THEN {STATE_DONE}
+        ELSE {STATE_DEAD}
+    END,
+
+    -- due: the time by which maintenance finds the job.
+    CASE state_or_worker
+        WHEN {STATE_DELAYED} THEN available_at
+        WHEN {STATE_DONE} THEN :keep_until
+        WHEN {STATE_DEAD} THEN died_at
+    END,
+
+    -- due_state: which of those times `due` is.
+    CASE
+        WHEN due IS NULL THEN {STATE_DELAYED}
         WHEN :state = {DEAD} AND reason = {REASON_CANCELLED} THEN {DUE_CANCELLED}
-        ELSE state_or_worker END,
-    -- keep_until: when a dead job expires
+        ELSE state_or_worker
+    END,
+
+    -- keep_until: when a dead job expires.
     IF(state_or_worker = {STATE_DEAD} AND :keep_until > 0, :keep_until, NULL),
-    -- block_key: sorts jobs that wait for a limit by group; without the zero byte, a job is first
-    IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(:goes_first, X'', X'00')), X''),
-    -- category: lets an index find cancelled and retrying jobs
-    CASE due_state WHEN {DUE_CANCELLED} THEN {CATEGORY_CANCELLED}
-        WHEN {STATE_DELAYED} THEN {category_of_waiting_job} ELSE {CATEGORY_OTHER} END
+
+    -- block_key: sorts the jobs that wait for a limit by group. In the group "acme" it is "acme\0",
+    -- or just "acme" for a job that must sort ahead of the others.
+    CASE
+        WHEN state_or_worker <> {STATE_BLOCKED} THEN X''
+        WHEN :goes_first THEN group_name
+        ELSE CONCAT(group_name, X'00')
+    END,
+
+    -- category: lets an index find cancelled and retrying jobs.
+    CASE due_state
+        WHEN {DUE_CANCELLED} THEN {CATEGORY_CANCELLED}
+        WHEN {STATE_DELAYED} THEN {category_of_waiting_job}
+        ELSE {CATEGORY_OTHER}
+    END
 ),];
 
 -- name: restored_seqs_get

@@ -3,22 +3,20 @@
 -- Inspects, migrates and repairs the schema (schema.c). Statements with printf placeholders are
 -- formatted in C and not prepared.
 --
--- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
--- Those keys start at FIRST_WORKER.
---
 -- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
 
 -- name: schema_version_set
+-- The versions are kept in a table's comment, because a row would not survive TRUNCATE.
 ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_version=%d';
 
 -- name: server_info
--- The third column identifies the server. The last two are the versions that schema_version_set has
--- stored in the table's comment. They can have trailing text, as in "3 compatible_version=2", so
--- the driver reads only the leading number. A missing number counts as 0.
-SELECT @@max_allowed_packet, CONNECTION_ID(),
-    CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)),
-    SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1),
-    SUBSTRING_INDEX(MAX(table_comment), 'compatible_version=', -1)
+-- schema_version has trailing text, as in "3 compatible_version=2", so the driver reads only the
+-- leading number. MAX() makes the query return a row even if the table does not exist yet.
+SELECT @@max_allowed_packet AS max_packet,
+    CONNECTION_ID() AS session_id,
+    CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)) AS server_id,
+    SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS schema_version,
+    SUBSTRING_INDEX(MAX(table_comment), 'compatible_version=', -1) AS compatible_version
 FROM information_schema.tables
 WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
 
@@ -36,15 +34,23 @@ SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND tabl
 
 -- name: procedures_count
 SELECT COUNT(*) FROM information_schema.routines
-WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' AND routine_name IN
-    ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push', 'jobqueue_done');
+WHERE routine_schema = DATABASE()
+    AND routine_type = 'PROCEDURE'
+    AND routine_name IN
+        ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push', 'jobqueue_done');
 
 -- name: workers_rebuild
 -- Refills jobqueue_worker after the table was dropped and created again. The worker of each
 -- reserved job gets a record with an expired lease, so that maintenance makes the job ready again.
 INSERT IGNORE INTO jobqueue_worker (worker, id, lease_expires_at, lease, started_at)
-SELECT DISTINCT state_or_worker, CONCAT('lost-', state_or_worker), 0, 0, 0
-FROM jobqueue_job WHERE state_or_worker >= {FIRST_WORKER};
+SELECT DISTINCT state_or_worker AS worker,
+    CONCAT('lost-', state_or_worker) AS id,
+    0 AS lease_expires_at,
+    0 AS lease,
+    0 AS started_at
+FROM jobqueue_job
+-- A reserved job has its worker's key in place of a state.
+WHERE state_or_worker >= {FIRST_WORKER};
 
 -- name: expiries_rebuild
 -- Likewise refills jobqueue_expiry, which says when to delete each dead job.

@@ -6,10 +6,16 @@
 -- name: session_configure
 -- Overrides the server defaults that would change the behavior of the driver's statements.
 -- The first variable is tx_isolation on MariaDB, and transaction_isolation on MySQL.
-SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
-    time_zone = '+00:00', autocommit = 1, completion_type = 0, sql_safe_updates = 0,
+SET SESSION %s = 'READ-COMMITTED',
+    sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
+    time_zone = '+00:00',
+    autocommit = 1,
+    completion_type = 0, -- COMMIT neither starts another transaction nor disconnects
+    sql_safe_updates = 0,
     optimizer_switch = 'derived_merge=on',
-    sql_select_limit = DEFAULT, innodb_lock_wait_timeout = %d, wait_timeout = %d;
+    sql_select_limit = DEFAULT,
+    innodb_lock_wait_timeout = %d,
+    wait_timeout = %d;
 
 -- name: snapshot_isolation_disable
 -- If this is on, MariaDB rejects the lock of a row that has changed since the statement began,

@@ -1,96 +1,126 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes that replace the job that owns a unique key, as debouncing does (unique.c):
--- - If the owner is still waiting, it is overwritten (key_owner_replace).
--- - If it has started, the new job is stored as its successor, which waits for the key
---   (insert_successor). Further pushes overwrite the successor (successor_replace).
--- - When the owner releases the key, the successor becomes the owner (successor_promote).
+-- Pushes that replace the job that owns a unique key, as debouncing does (unique.c). For example,
+-- an application pushes "reindex product 7" after every edit. The push looks the key up, and then:
 --
--- common.sql explains the notation, and ../schema.sql the columns.
+-- 1. If the earlier job, the key's "owner", is still waiting, the push overwrites it.
+-- 2. If the owner has started, the push stores a "successor", which waits until the owner releases
+--    the key (successor.sql).
+-- 3. If there is a successor already, the push overwrites that.
+--
+-- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the worker
+-- that has reserved it. Attachments are its saved progress and signals. ../schema/job.sql describes
+-- all columns.
+--
+-- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
 
 -- name: key_jobs_get
--- The owner and the successor of a key. The last column is how long the job has been ready. It is
--- negative for a job that is not due, and 0 for a successor or a blocked or reserved job, which are
--- the states from STATE_SUCCESSOR up.
+-- Looks up the owner and the successor of a key, without locking them.
 -- params: queue, key
-SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL, has_attachments,
-    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
+SELECT seq,
+    key_state,
+    state_or_worker,
+    id,
+    group_name IS NOT NULL AS has_group,
+    has_attachments,
+    CASE
+        WHEN state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED})
+            THEN {now} - available_at -- negative until the job is due
+        ELSE 0
+    END AS ready_for_ms
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
+WHERE queue = :queue
+    AND unique_key = :key
+    AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
 ORDER BY key_state;
 
+-- fragment: requested_time
+IF(:at > 0, :at, {now} + :delay)
+
+-- fragment: latest_allowed_time
+-- Replacements can postpone a job by at most :max_wait after its original push (0: no limit).
+IF(:max_wait > 0, enqueued_at + :max_wait, {MAX_BIGINT})
+
+-- fragment: set_new_payload
+name = :name,
+version = :version,
+`rank` = :rank, -- the priority
+body = :body,
+result = NULL,
+header = :header,
+tracked = (tracked OR :tracked), -- the result is kept if either push asked for that
+available_at = GREATEST({now}, LEAST({requested_time}, {latest_allowed_time})),
+group_name = :group,
+admission = 0, -- it no longer counts against its old group's limits
+{reset_counters}
+
+-- fragment: is_caller_prepared
+-- Overwriting a job that has a group or attachments takes further statements. If the job has got
+-- either since key_jobs_get, the UPDATE matches no row, and the caller starts again.
+(group_name IS NULL OR :caller_updates_limits)
+AND (has_attachments = 0 OR :caller_deletes_attachments)
+
+-- name: key_owner_replace
+-- Case 1. A job that has a group is "blocked" until the group's limits let it run.
+-- params: seq, name, version, rank, header, body, at, delay, max_wait, group
+-- params: caller_updates_limits, caller_deletes_attachments, tracked, queue
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {set_new_payload},
+    -- MySQL assigns from top to bottom, so this sees the new available_at.
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
+    {match_new_state}
+WHERE seq = :seq
+    AND queue = :queue
+    AND key_state = {KEY_OWNER}
+    AND state_or_worker < {FIRST_WORKER} -- not reserved since the lookup
+    AND {is_caller_prepared};
+
 -- name: key_owner_lock
--- Locks the owner, and returns whether it has started: it is reserved, or has attachments (saved
--- progress or signals).
+-- Case 2 takes this statement and the next two. The lock keeps the owner from ending in between.
 -- params: seq, queue
-SELECT state_or_worker >= {FIRST_WORKER} OR has_attachments
+SELECT (state_or_worker >= {FIRST_WORKER} OR has_attachments) AS has_started
 FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq = :seq AND queue = :queue AND key_state = {KEY_OWNER} FOR UPDATE;
+WHERE seq = :seq
+    AND queue = :queue
+    AND key_state = {KEY_OWNER}
+FOR UPDATE;
 
 -- name: insert_successor
--- If the client's cache of queue capacities is stale, this fails on purpose by setting the state to
--- NULL. The client then reloads the cache and tries again.
--- params: id, queue, name, version, rank, key, header, body, capacity_version, at, delay
+-- params: id, queue, name, version, rank, key, header, body, cached_capacity_version, at, delay
 -- params: group, journaled, tracked, dedup_ms
 INSERT INTO jobqueue_job
-SET id = :id, queue = :queue, name = :name, version = :version, `rank` = :rank,
-    unique_key = :key, key_state = {KEY_SUCCESSOR}, header = :header, body = :body,
-    group_name = :group, tracked = :tracked, dedup_ms = :dedup_ms,
-    enqueued_at = {now}, deadline_base = enqueued_at,
+SET id = :id,
+    queue = :queue,
+    name = :name,
+    version = :version,
+    `rank` = :rank,
+    unique_key = :key,
+    key_state = {KEY_SUCCESSOR},
+    header = :header,
+    body = :body,
+    group_name = :group,
+    tracked = :tracked,
+    dedup_ms = :dedup_ms,
+    enqueued_at = {now},
+    deadline_base = enqueued_at,
     available_at = GREATEST(enqueued_at, IF(:at > 0, :at, enqueued_at + :delay)),
-    state_or_worker = IF({capacity_version} = :capacity_version, {STATE_SUCCESSOR}, NULL);
+    -- The client caches which queues have a maximum size. If that cache is stale, the NULL makes
+    -- the INSERT fail on purpose. The client then reloads the cache and tries again.
+    state_or_worker =
+        IF({capacity_version} = :cached_capacity_version, {STATE_SUCCESSOR}, NULL);
 
 -- name: key_owner_flag_successor
+-- Tells the transaction that ends the owner to pass the key on.
 -- params: seq
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor = 1 WHERE seq = :seq;
 
--- fragment: replace_payload
--- Replacements can postpone a job by at most :max_wait after its original push (0: no limit).
-name = :name, version = :version, `rank` = :rank, body = :body, result = NULL,
-header = :header, tracked = (tracked OR :tracked),
-available_at = GREATEST({now}, LEAST(
-    IF(:at > 0, :at, {now} + :delay),
-    IF(:max_wait > 0, enqueued_at + :max_wait, {MAX_BIGINT}))),
-group_name = :group, admission = 0, {reset_counters}
-
--- If a job has a group, the caller must report its change to the group's limits (journal.c). If a
--- replaced job has attachments, the caller must delete them. The job may have got either since the
--- caller looked it up, so the UPDATEs below skip such a job unless :uses_journal or
--- :deletes_attachments says that the caller is prepared for it.
-
--- name: key_owner_replace
--- Matches no row if the owner is no longer waiting.
--- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments, tracked, queue
-UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET {replace_payload},
-    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
-    {match_new_state}
-WHERE seq = :seq AND queue = :queue AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
-    AND (group_name IS NULL OR :uses_journal) AND (has_attachments = 0 OR :deletes_attachments);
-
 -- name: successor_replace
--- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments, tracked, queue
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
-WHERE seq = :seq AND queue = :queue AND key_state = {KEY_SUCCESSOR}
-    AND (group_name IS NULL OR :uses_journal) AND (has_attachments = 0 OR :deletes_attachments);
-
--- name: successor_get
--- params: queue, key
-SELECT seq, available_at, id FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_SUCCESSOR};
-
--- name: successor_promote
--- params: seq, uses_journal
+-- Case 3.
+-- params: seq, name, version, rank, header, body, at, delay, max_wait, group
+-- params: caller_updates_limits, caller_deletes_attachments, tracked, queue
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET key_state = {KEY_OWNER},
-    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
-    {match_new_state}
-WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND (group_name IS NULL OR :uses_journal);
-
--- name: successors_without_owner
--- Finds successors that would wait forever, for example because the owner was deleted by hand.
-SELECT s.queue, s.unique_key FROM jobqueue_job s FORCE INDEX (jobqueue_job_state)
-WHERE s.state_or_worker = {STATE_SUCCESSOR} AND NOT {key_has_owner(s)}
-LIMIT 32;
+SET {set_new_payload}
+WHERE seq = :seq
+    AND queue = :queue
+    AND key_state = {KEY_SUCCESSOR}
+    AND {is_caller_prepared};

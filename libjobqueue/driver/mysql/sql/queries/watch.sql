@@ -1,34 +1,34 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds out which of many queues have work (watch.c, reserve.c). Work is a job to reserve, or a run
--- of the queue's "coordinator", the code that applies limits and advances batches and chains. That
--- must run if its timer (wake_at) is due, its limits let more jobs start (QUEUE_HAS_RUNNABLE), or
--- the "journal" has job events for it.
+-- Finds out which of many queues have work (watch.c, reserve.c). Work is one of:
 --
+-- - A job to reserve. It is in STATE_READY, or in STATE_RESCUED if its last worker died.
+-- - A run of the queue's "coordinator", the code that applies limits and advances batches and
+--   chains. Its input is the "journal", a table of job events. A worker that is already running it
+--   holds a lock until claimed_until.
+--
+-- {x} inserts a constant or a fragment of this file, listed_queues.sql or common.sql.
 -- {listed_queues} turns the parameter :queue_list into the table `listed`, with each queue's
 -- position (number) and name (hex_name).
---
--- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
--- If that worker's lease expires, the job is "rescued": it becomes ready again, in STATE_RESCUED.
---
--- {x} inserts a constant or a fragment of this file, an included file or common.sql, which explains
--- the notation.
 
--- include: status.sql
+-- include: listed_queues.sql
 
 -- fragment: listed_has_jobs(state)
 (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {state} AND queue = UNHEX(listed.hex_name) LIMIT 1) IS NOT NULL
+ WHERE state_or_worker = {state}
+    AND queue = UNHEX(listed.hex_name)
+ LIMIT 1) IS NOT NULL
 
 -- name: queues_with_jobs_get
 -- Returns the position in the list, counted from 0, of each queue that has jobs to reserve.
 -- params: queue_list, any_rescued
-SELECT listed.number - 1 FROM {listed_queues}
-WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
+SELECT listed.number - 1
+FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})}
+    OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
 ORDER BY listed.number;
 
--- Where a row of work_page_get comes from. The first three are indexes that are read WORK_PAGE_ROWS
--- at a time. Rows with SOURCE_UNPAGED come all at once, and do not affect the next page.
+-- The index that a row of work_page_get comes from. SOURCE_UNPAGED rows play no part in paging.
 -- constant: SOURCE_READY = 0
 -- constant: SOURCE_RESCUED = 1
 -- constant: SOURCE_JOURNAL = 2
@@ -36,40 +36,61 @@ ORDER BY listed.number;
 -- constant: WORK_PAGE_ROWS = 32
 
 -- name: work_page_get
--- Finds the queues that have work, without a lookup for each idle queue. A page covers queues whose
--- names sort after :after. The first page, for which :after is empty, also has the queues whose
--- coordinator must run within :ahead ms. The columns are:
--- - the queue
--- - the ms until the work is due (0: now)
--- - the ms for which another process has locked that work (0, less or NULL: not locked)
--- - SOURCE_*
--- params: after, ahead
-(SELECT queue, 0 AS due_in, 0 AS claimed_for, {SOURCE_READY}
+-- Finds the queues that have work without a lookup for each idle queue, by reading the next few
+-- entries of three indexes. If "a" has 2 ready jobs and "m" has 1,000, the first page has 2 rows
+-- for "a" and 30 for "m". The next page, after "m", skips the other 970.
+--
+-- locked_for_ms is positive only if another worker is running the coordinator.
+-- params: after_queue, lookahead_ms
+(SELECT queue, 0 AS due_in_ms, 0 AS locked_for_ms, {SOURCE_READY} AS source
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {STATE_READY} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+ WHERE state_or_worker = {STATE_READY}
+    AND queue > :after_queue
+ ORDER BY queue LIMIT {WORK_PAGE_ROWS})
 UNION ALL
-(SELECT queue, 0, 0, {SOURCE_RESCUED}
+(SELECT queue, 0 AS due_in_ms, 0 AS locked_for_ms, {SOURCE_RESCUED} AS source
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {STATE_RESCUED} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+ WHERE state_or_worker = {STATE_RESCUED}
+    AND queue > :after_queue
+ ORDER BY queue LIMIT {WORK_PAGE_ROWS})
 UNION ALL
-(SELECT queue, 0,
-    (SELECT claimed_until - {now} FROM jobqueue_coordinator c WHERE c.queue = entry.queue),
-    {SOURCE_JOURNAL}
+(SELECT queue,
+    0 AS due_in_ms,
+    (SELECT claimed_until - {now} FROM jobqueue_coordinator c WHERE c.queue = entry.queue)
+        AS locked_for_ms,
+    {SOURCE_JOURNAL} AS source
  FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
- WHERE queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+ WHERE queue > :after_queue
+ ORDER BY queue LIMIT {WORK_PAGE_ROWS})
 UNION ALL
-(SELECT queue, IF(flags & {QUEUE_HAS_RUNNABLE}, 0, wake_at - {now}), claimed_until - {now},
-    {SOURCE_UNPAGED}
+-- The coordinators that must run even without an event.
+(SELECT queue,
+    IF(flags & {QUEUE_HAS_RUNNABLE}, 0, wake_at - {now}) AS due_in_ms,
+    claimed_until - {now} AS locked_for_ms,
+    {SOURCE_UNPAGED} AS source
  FROM jobqueue_coordinator
- WHERE LENGTH(:after) = 0
-    AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead));
+ WHERE LENGTH(:after_queue) = 0                        -- only on the first page
+    AND (
+        flags & {QUEUE_HAS_RUNNABLE}                   -- its limits would let more jobs start
+        OR wake_at BETWEEN 1 AND {now} + :lookahead_ms -- its timer is set, and due soon
+    ));
 
 -- name: listed_work_get
 -- Looks the listed queues up one by one, which is cheaper than paging if many queues have work.
--- Returns the same columns as work_page_get, but ignores the coordinators' timers.
+-- Unlike work_page_get, it ignores the coordinators' timers.
 -- params: queue_list
-SELECT UNHEX(listed.hex_name), 0, 0, {SOURCE_UNPAGED} FROM {listed_queues}
-WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
+SELECT UNHEX(listed.hex_name) AS queue,
+    0 AS due_in_ms,
+    0 AS locked_for_ms,
+    {SOURCE_UNPAGED} AS source
+FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})}
+    OR {listed_has_jobs({STATE_RESCUED})}
 UNION ALL
-SELECT UNHEX(listed.hex_name), 0, c.claimed_until - {now}, {SOURCE_UNPAGED} FROM {coordinators}
-WHERE {listed_has_journal};
+SELECT UNHEX(listed.hex_name) AS queue,
+    0 AS due_in_ms,
+    c.claimed_until - {now} AS locked_for_ms,
+    {SOURCE_UNPAGED} AS source
+FROM {listed_queues}
+LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed.hex_name)
+WHERE {has_journal(UNHEX(listed.hex_name))};
