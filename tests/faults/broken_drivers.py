@@ -18,8 +18,8 @@ DEFECTS = {
         "IF read_all AND worker_id IS NULL THEN",
     ),
     "a stale worker stored": ("lock_reservation", "RETURN FOUND", "RETURN true"),
-    "a wake-up was lost": ("end_delay", "d.seq = job_seq", "false"),
-    "records were left behind": ("delete_attachments", "a.seq = job_seq", "false"),
+    "a wake-up was lost": ("end_delay", "delayed.seq = job_seq", "false"),
+    "records were left behind": ("delete_attachments", "attachment.seq = job_seq", "false"),
 }
 
 

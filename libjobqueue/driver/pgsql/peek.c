@@ -2,7 +2,7 @@
  *
  * Reads the first jobs of some lanes without changing them. A lane is a line of jobs that wait for
  * the same concurrency or rate limits. The code that applies the limits calls this when it has to
- * choose between jobs. sql/functions/lanes.sql describes the parameters.
+ * choose between jobs. sql/functions/peek.sql describes the parameters.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"

@@ -17,14 +17,19 @@
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Makes the first counts[i] blocked jobs of group_names[i] ready. They get the flags admissions[i],
--- which record that they count against the limits.
+-- Admits the first jobs of several groups. Each array has one element per group:
 --
--- marks[i] is how many jobs the coordinator has seen arrive in the group, and is only
--- copied into a shortfall event. If it is 10, and 12 have arrived by the time the coordinator reads
--- the event, at most 2 are left.
+--   counts      how many jobs to admit
+--   admissions  the flags for job.admission, which record that a job counts against the limits
+--   marks       how many jobs the coordinator has seen arrive. It is only copied into a shortfall
+--               event. If it is 10, and 12 have arrived when the event is read, at most 2 are left.
 --
--- recount_groups returns the groups that need recount_blocked().
+-- recount_groups returns the groups that need recount_blocked(). For example:
+--
+--   group  wanted  blocked jobs     admitted  missing  needs a recount
+--   a      2       11, 12, 13       11, 12    0        no
+--   b      2       21               21        1        no
+--   c      2       31, 32 (locked)  31        1        yes
 CREATE OR REPLACE FUNCTION @.admit(
     queue_name text, group_names bytea[], counts bigint[], marks bigint[],
     admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]
@@ -40,56 +45,101 @@ BEGIN
     FOR batch IN
         -- One row for each group: the jobs that could be locked, and how many are missing.
         WITH chosen AS MATERIALIZED (
-            SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
-            FROM unnest(group_names, counts, marks, admissions)
-                a(group_name, wanted, arrived, flags),
-            LATERAL (
-                SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
-                    count(*) AS job_count
-                FROM (
-                    -- A group that must run in order looks no further than its first `wanted` jobs.
-                    -- Any other group scans on past locked jobs.
-                    SELECT e.* FROM @.scan_blocked(queue_name, a.group_name,
-                        CASE WHEN a.flags & {ADMISSION_ORDERED} <> 0 THEN a.wanted END) e
-                    -- As everywhere, the job's row is locked before its row in `blocked`. The
-                    -- conditions reject a job that was cancelled or replaced in the meantime.
-                    WHERE EXISTS (
-                        SELECT FROM @.job j
-                        WHERE j.seq = e.seq AND j.state = {LIVE} AND j.available_at = e.available_at
-                        FOR NO KEY UPDATE SKIP LOCKED)
-                    AND EXISTS (SELECT FROM @.blocked x WHERE x.ctid = e.row_id
-                        FOR UPDATE SKIP LOCKED)
-                    LIMIT a.wanted) f
-            ) head
+            SELECT request.*, head.seqs, head.row_ids, request.wanted - head.job_count AS missing
+            FROM
+                unnest(group_names, counts, marks, admissions)
+                    AS request(group_name, wanted, mark, flags),
+                LATERAL (
+                    SELECT
+                        array_agg(locked.seq) AS seqs,
+                        array_agg(locked.row_id) AS row_ids,
+                        count(*) AS job_count
+                    FROM (
+                        -- A group that must run in order looks no further than its first `wanted`
+                        -- jobs. Any other group scans on past locked jobs.
+                        SELECT waiting.*
+                        FROM @.scan_blocked(
+                            queue_name,
+                            request.group_name,
+                            max_rows => CASE
+                                WHEN request.flags & {ADMISSION_ORDERED} <> 0 THEN request.wanted
+                            END
+                        ) AS waiting
+                        -- To avoid deadlocks, lock the job's row before its row in `blocked`. The
+                        -- conditions reject a job that was cancelled or replaced in the meantime.
+                        WHERE
+                            EXISTS (
+                                SELECT FROM @.job AS job
+                                WHERE job.seq = waiting.seq
+                                    AND job.state = {LIVE}
+                                    AND job.available_at = waiting.available_at
+                                FOR NO KEY UPDATE SKIP LOCKED
+                            )
+                            AND EXISTS (
+                                SELECT FROM @.blocked AS blocked
+                                WHERE blocked.ctid = waiting.row_id
+                                FOR UPDATE SKIP LOCKED
+                            )
+                        LIMIT request.wanted
+                    ) AS locked
+                ) AS head
         ), deleted AS (
             -- Remove the chosen jobs. A ctid is the physical address of a row.
-            DELETE FROM @.blocked e
-            WHERE e.ctid = ANY (ARRAY(SELECT unnest(c.row_ids) FROM chosen c))
+            DELETE FROM @.blocked AS blocked
+            WHERE blocked.ctid = ANY (ARRAY(SELECT unnest(chosen.row_ids) FROM chosen))
         ), shortfalls AS (
             INSERT INTO @.journal (queue, kind, group_name, job_count, mark, old_admission)
-            SELECT queue_name, {JOURNAL_SHORTFALL}, c.group_name, c.missing, c.arrived, c.flags
-            FROM chosen c WHERE c.missing > 0
+            SELECT
+                queue_name AS queue,
+                {JOURNAL_SHORTFALL} AS kind,
+                chosen.group_name,
+                chosen.missing AS job_count,
+                chosen.mark,
+                chosen.flags AS old_admission
+            FROM chosen
+            WHERE chosen.missing > 0
         )
         -- The loop's rows: the flags, and the primary keys (seq) of the jobs that get them.
-        SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
-            array_agg(c.group_name) FILTER (WHERE c.has_skipped_jobs) AS groups_to_recount
+        SELECT
+            outcome.flags,
+            array_remove(array_agg(admitted.seq), NULL) AS seqs,
+            array_agg(outcome.group_name) FILTER (WHERE outcome.has_skipped_jobs)
+                AS groups_to_recount
         FROM (
             -- This statement still sees the rows that it deletes. If a group with a shortfall has
             -- more rows than were chosen, some were skipped.
-            SELECT x.*, x.missing > 0 AND EXISTS (
-                SELECT FROM @.scan_blocked(queue_name, x.group_name, NULL)
-                OFFSET x.wanted - x.missing) AS has_skipped_jobs
-            FROM chosen x OFFSET 0
-        ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
-        GROUP BY c.flags
+            SELECT
+                chosen.*,
+                chosen.missing > 0
+                    AND EXISTS (
+                        SELECT FROM @.scan_blocked(queue_name, chosen.group_name, max_rows => NULL)
+                        OFFSET chosen.wanted - chosen.missing
+                    ) AS has_skipped_jobs
+            FROM chosen
+            OFFSET 0
+        ) AS outcome
+        LEFT JOIN unnest(outcome.seqs) AS admitted(seq) ON true
+        GROUP BY outcome.flags
     LOOP
-        -- `rank` is the sort key. Each priority has an odd rank for ordinary jobs, and the even one
-        -- before it for admitted jobs, which are delivered first. `& ~1` selects the even one.
+        -- Make the jobs ready. Workers take the lowest `rank` first, and each priority has two,
+        -- such as 19 for ordinary jobs and 18 for admitted ones. `& ~1` turns 19 into 18.
         WITH updated AS (
-            UPDATE @.job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
-            WHERE j.seq = ANY (batch.seqs)
-            RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0))
-        INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE updated
+            UPDATE @.job AS job
+            SET
+                admission = batch.flags,
+                rank = job.rank & ~1,
+                available_at = now_ms
+            WHERE job.seq = ANY (batch.seqs)
+            RETURNING
+                job.queue,
+                job.rank,
+                job.available_at,
+                job.seq,
+                coalesce(length(job.body), 0) AS size
+        )
+        INSERT INTO @.ready (queue, rank, available_at, seq, size)
+        SELECT *
+        FROM updated
         ON CONFLICT DO NOTHING;
         admitted_count := admitted_count + cardinality(batch.seqs);
         recount_groups := recount_groups || batch.groups_to_recount;
@@ -102,11 +152,25 @@ CREATE OR REPLACE FUNCTION @.recount_blocked(queue_name text, job_group bytea) R
 LANGUAGE plpgsql AS $$
 BEGIN
     -- Only the first rows can be in the way, and checking all of them would take too long.
-    DELETE FROM @.blocked e WHERE e.ctid = ANY (ARRAY(
-        SELECT x.row_id FROM @.scan_blocked(queue_name, job_group, 1000) x
-        WHERE (SELECT j.state = {LIVE} AND j.available_at = x.available_at
-            FROM @.job j WHERE j.seq = x.seq) IS NOT TRUE));
+    DELETE FROM @.blocked AS blocked
+    WHERE blocked.ctid = ANY (ARRAY(
+        SELECT waiting.row_id
+        FROM @.scan_blocked(queue_name, job_group, max_rows => 1000) AS waiting
+        WHERE (
+            SELECT job.state = {LIVE} AND job.available_at = waiting.available_at
+            FROM @.job AS job
+            WHERE job.seq = waiting.seq
+        ) IS NOT TRUE
+    ));
     INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
-    SELECT queue_name, {JOURNAL_ARRIVAL}, true, job_group, count(*)
-    FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = job_group HAVING count(*) > 0;
+    SELECT
+        queue_name AS queue,
+        {JOURNAL_ARRIVAL} AS kind,
+        true AS is_arrival,
+        job_group AS group_name,
+        count(*) AS job_count
+    FROM @.blocked AS blocked
+    WHERE blocked.queue = queue_name
+        AND blocked.group_name = job_group
+    HAVING count(*) > 0;
 END $$;

@@ -13,31 +13,6 @@
 -- `seq` is a job's primary key. `@.` stands for the schema, and ENTRY_POINT sets the search path
 -- and planner options. The other names in braces are constants. See ../queries/common.sql.
 
--- Wakes a job that is delayed until due_at. A job that waits for another job's unique key
--- (is_successor) stays delayed. The caller has locked the job's row.
-CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-DECLARE
-    entry record;
-BEGIN
-    DELETE FROM @.delayed d WHERE NOT d.is_successor AND d.due = due_at AND d.seq = job_seq
-    RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
-    IF FOUND THEN
-        -- The new due time is now. An overdue job keeps its earlier time, and so its position.
-        due_at := least(due_at, now_ms);
-        UPDATE @.job j SET available_at = due_at WHERE j.seq = job_seq;
-        -- Make the job ready or, if it has a group, let it wait for the group's limits.
-        PERFORM @.add_entry(
-            job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
-        -- Workers scan ready jobs by due time, and resume near the last job that they took. A job
-        -- that is overdue by more than LATE_MS could lie before that point, so restart their scans.
-        IF due_at < now_ms - {LATE_MS} THEN
-            PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
-        END IF;
-        PERFORM @.notify_queue(entry.queue, now_ms, now_ms);
-    END IF;
-END $$;
-
 -- Writes and then reads a job's attachments. There are two kinds of caller:
 -- - A worker passes worker_id and its reservation (job_seq, job_nonce). The job starts to await
 --   awaited_key, unless that key exists. The result is ELEASE if the reservation is lost.
@@ -56,14 +31,16 @@ CREATE OR REPLACE FUNCTION @.attachments(
 ) RETURNS TABLE (result int, now_ms bigint, item_key bytea, item_value bytea)
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
+    is_worker boolean := worker_id IS NOT NULL;
     has_writes boolean := cardinality(keys) > 0;
     -- The call writes attachments, or a worker asks to wait for a key.
-    is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
-    job record;
+    is_change boolean := has_writes OR (is_worker AND awaited_key IS NOT NULL);
+    -- The job that owns the attachments, as it was before this call.
+    owner record;
 BEGIN
     -- Identify the job. job_seq becomes NULL for an unknown id or a lost reservation.
     result := 0;
-    IF worker_id IS NULL THEN
+    IF NOT is_worker THEN
         job_seq := @.find_seq(job_id, queue_name);
     ELSIF NOT @.lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
@@ -74,23 +51,32 @@ BEGIN
         SET LOCAL lock_timeout = '10ms';
     END IF;
     IF is_change THEN
-        SELECT j.queue, j.available_at, j.awaited INTO job FROM @.job j
-        WHERE j.seq = job_seq AND j.state <> {DONE} FOR NO KEY UPDATE;
+        SELECT job.queue, job.available_at, job.awaited
+        INTO owner
+        FROM @.job AS job
+        WHERE job.seq = job_seq
+            AND job.state <> {DONE}
+        FOR NO KEY UPDATE;
         SET LOCAL lock_timeout TO DEFAULT;
     ELSE
         -- PostgreSQL treats the row lock on the reservation as a write. No data changes, so the
         -- commit need not wait for the disk.
         SET LOCAL synchronous_commit = off;
-        SELECT j.queue INTO job FROM @.job j WHERE j.seq = job_seq;
+        SELECT job.queue INTO owner FROM @.job AS job WHERE job.seq = job_seq;
     END IF;
 
     -- Reject the call if the job was not found, or if only_new meets an existing key.
-    IF NOT FOUND OR job.queue <> queue_name THEN
-        result := CASE WHEN worker_id IS NULL THEN {ENOTFOUND} ELSE {ELEASE} END;
+    IF NOT FOUND OR owner.queue <> queue_name THEN
+        result := CASE WHEN is_worker THEN {ELEASE} ELSE {ENOTFOUND} END;
     ELSIF only_new THEN
-        PERFORM FROM unnest(keys) k(key), LATERAL (
-            SELECT FROM @.attachment a
-            WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, k.key) LIMIT 1) existing;
+        PERFORM
+        FROM unnest(keys) AS given(key),
+            LATERAL (
+                SELECT FROM @.attachment AS attachment
+                WHERE (attachment.queue, attachment.seq, attachment.key)
+                    = (owner.queue, job_seq, given.key)
+                LIMIT 1
+            ) AS existing;
         IF FOUND THEN
             -- A client that repeats a signal takes EEXISTS to mean that the signal is safe. Wait
             -- until the synchronous standbys have the key, or a failover could lose it.
@@ -107,40 +93,85 @@ BEGIN
     -- Write the attachments.
     FOR i IN 1 .. cardinality(keys) LOOP
         IF new_values[i] IS NULL THEN
-            DELETE FROM @.attachment a
-            WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, keys[i]);
+            DELETE FROM @.attachment AS attachment
+            WHERE (attachment.queue, attachment.seq, attachment.key)
+                = (owner.queue, job_seq, keys[i]);
         ELSE
             INSERT INTO @.attachment (queue, seq, key, value)
-            VALUES (job.queue, job_seq, keys[i], new_values[i])
-            ON CONFLICT (queue, seq, key) DO UPDATE SET value = excluded.value;
+            VALUES (owner.queue, job_seq, keys[i], new_values[i])
+            ON CONFLICT (queue, seq, key) DO UPDATE
+            SET value = excluded.value;
         END IF;
     END LOOP;
 
     -- Look up the awaited key. item_value, an output column, stays NULL if the key is missing.
     IF awaited_key IS NOT NULL THEN
-        SELECT a.value INTO item_value FROM @.attachment a
-        WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
+        SELECT attachment.value
+        INTO item_value
+        FROM @.attachment AS attachment
+        WHERE (attachment.queue, attachment.seq, attachment.key)
+            = (owner.queue, job_seq, awaited_key);
     END IF;
 
-    -- Begin or end the job's wait. A CASE without a match gives NULL: the job awaits nothing.
+    -- Begin or end the job's wait.
     IF is_change THEN
-        UPDATE @.job j SET
-            has_attachments = j.has_attachments OR has_writes,
+        UPDATE @.job AS job
+        SET
+            has_attachments = job.has_attachments OR has_writes,
             awaited = CASE
                 -- A worker begins a wait if the key does not exist yet.
-                WHEN worker_id IS NOT NULL THEN CASE WHEN item_value IS NULL THEN awaited_key END
+                WHEN is_worker AND item_value IS NULL THEN awaited_key
                 -- A client's write leaves the wait in place, unless it writes the awaited key.
-                WHEN j.awaited <> ALL (keys) THEN j.awaited END
-        WHERE j.seq = job_seq;
+                WHEN NOT is_worker AND job.awaited <> ALL (keys) THEN job.awaited
+                ELSE NULL
+            END
+        WHERE job.seq = job_seq;
         -- Wake the job if a client has written the key that it awaited before this call.
-        IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
-            PERFORM @.end_delay(job_seq, job.available_at, now_ms);
+        IF NOT is_worker AND owner.awaited = ANY (keys) THEN
+            PERFORM @.end_delay(job_seq, owner.available_at, now_ms);
         END IF;
     END IF;
     RETURN NEXT;
 
     IF read_all THEN
-        RETURN QUERY SELECT NULL::int, NULL::bigint, a.key, a.value FROM @.attachment a
-        WHERE a.queue = job.queue AND a.seq = job_seq ORDER BY a.key;
+        RETURN QUERY
+        SELECT
+            NULL::int AS result,
+            NULL::bigint AS now_ms,
+            attachment.key AS item_key,
+            attachment.value AS item_value
+        FROM @.attachment AS attachment
+        WHERE attachment.queue = owner.queue
+            AND attachment.seq = job_seq
+        ORDER BY attachment.key;
+    END IF;
+END $$;
+
+-- Wakes a job that is delayed until due_at. A job that waits for another job's unique key
+-- (is_successor) stays delayed. The caller has locked the job's row.
+CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    entry record;
+BEGIN
+    DELETE FROM @.delayed AS delayed
+    WHERE NOT delayed.is_successor
+        AND delayed.due = due_at
+        AND delayed.seq = job_seq
+    RETURNING delayed.queue, delayed.rank, delayed.size, delayed.has_group
+    INTO entry;
+    IF FOUND THEN
+        -- The new due time is now. An overdue job keeps its earlier time, and so its position.
+        due_at := least(due_at, now_ms);
+        UPDATE @.job AS job SET available_at = due_at WHERE job.seq = job_seq;
+        -- Make the job ready or, if it has a group, let it wait for the group's limits.
+        PERFORM @.add_entry(
+            job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
+        -- Workers scan ready jobs by due time, and resume near the last job that they took. A job
+        -- that is overdue by more than LATE_MS could lie before that point, so restart their scans.
+        IF due_at < now_ms - {LATE_MS} THEN
+            PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
+        END IF;
+        PERFORM @.notify_queue(entry.queue, now_ms, now_ms);
     END IF;
 END $$;

@@ -20,36 +20,6 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. The two halves
--- of the UNION read the rows before and after the gap. Without a gap, the first half reads all
--- rows.
---
--- A read-only caller cannot shrink the gap first. It passes the time of the group's earliest
--- arrival as arrived_at, and the gap is treated as ending before that time. The planner inlines
--- this function.
-CREATE OR REPLACE FUNCTION @.scan_blocked(
-    queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
-) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
-LANGUAGE sql STABLE AS $$
-    SELECT e.* FROM (SELECT) one_row
-    LEFT JOIN LATERAL (
-        SELECT x.place, least(x.available_at, arrived_at - 1) AS available_at, x.seq
-        FROM @.blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
-        LIMIT 1) gap ON true,
-    LATERAL (
-        (SELECT x.ctid, x.place, x.available_at, x.seq FROM @.blocked x
-            WHERE x.queue = queue_name AND x.group_name = job_group
-                AND x.place < coalesce(gap.place, {RANKS})
-            ORDER BY x.place, x.available_at, x.seq)
-        UNION ALL
-        (SELECT x.ctid, x.place, x.available_at, x.seq FROM @.blocked x
-            WHERE x.queue = queue_name AND x.group_name = job_group
-                AND (x.place, x.available_at, x.seq) >= (gap.place, gap.available_at, gap.seq)
-            ORDER BY x.place, x.available_at, x.seq)
-        OFFSET 0) e
-    LIMIT max_rows
-$$;
-
 -- Looks up the first blocked job of each group. If that was slow, records that the group's later
 -- scans can start at that job.
 CREATE OR REPLACE FUNCTION @.find_blocked_gaps(queue_name text, group_names bytea[]) RETURNS void
@@ -59,28 +29,95 @@ DECLARE
     now_ms bigint := @.now_ms();
     started timestamptz := clock_timestamp();
 BEGIN
-    PERFORM count(e.seq) FROM unnest(group_names) g, @.scan_blocked(queue_name, g, 1) e;
+    -- This scan only measures the time.
+    PERFORM count(first_job.seq)
+    FROM unnest(group_names) AS job_group,
+        @.scan_blocked(queue_name, job_group, max_rows => 1) AS first_job;
     IF @.were_scans_slow(started, cardinality(group_names)) THEN
-        DELETE FROM @.blocked_gap x WHERE x.queue = queue_name AND x.expires_at <= now_ms;
+        DELETE FROM @.blocked_gap AS gap
+        WHERE gap.queue = queue_name
+            AND gap.expires_at <= now_ms;
         INSERT INTO @.blocked_gap (queue, group_name, place, available_at, seq, expires_at)
-        SELECT queue_name, g, e.place, e.available_at, e.seq, now_ms + retention_ms
-        FROM unnest(group_names) g, @.scan_blocked(queue_name, g, 1) e
-        ON CONFLICT (queue, group_name) DO UPDATE SET
-            place = excluded.place, available_at = excluded.available_at, seq = excluded.seq,
+        SELECT
+            queue_name AS queue,
+            job_group AS group_name,
+            first_job.place,
+            first_job.available_at,
+            first_job.seq,
+            now_ms + retention_ms AS expires_at
+        FROM unnest(group_names) AS job_group,
+            @.scan_blocked(queue_name, job_group, max_rows => 1) AS first_job
+        ON CONFLICT (queue, group_name) DO UPDATE
+        SET
+            place = excluded.place,
+            available_at = excluded.available_at,
+            seq = excluded.seq,
             expires_at = excluded.expires_at;
     END IF;
 END $$;
 
+-- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order.
+--
+-- A read-only caller cannot shrink the gap first. It passes the time of the group's earliest
+-- arrival as arrived_at, and the gap is treated as ending before that time. The planner inlines
+-- this function.
+CREATE OR REPLACE FUNCTION @.scan_blocked(
+    queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
+) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT outside_gap.*
+    FROM (SELECT) AS one_row
+    -- Joining to one_row gives a row of NULLs if the group has no gap.
+    LEFT JOIN LATERAL (
+        SELECT gap.place, least(gap.available_at, arrived_at - 1) AS available_at, gap.seq
+        FROM @.blocked_gap AS gap
+        WHERE gap.queue = queue_name
+            AND gap.group_name = job_group
+        LIMIT 1
+    ) AS gap ON true
+    CROSS JOIN LATERAL (
+        -- The rows before the gap, or all rows if there is none.
+        (
+            SELECT blocked.ctid, blocked.place, blocked.available_at, blocked.seq
+            FROM @.blocked AS blocked
+            WHERE blocked.queue = queue_name
+                AND blocked.group_name = job_group
+                AND blocked.place < coalesce(gap.place, {RANKS})
+            ORDER BY blocked.place, blocked.available_at, blocked.seq
+        )
+        UNION ALL
+        -- The rows after the gap.
+        (
+            SELECT blocked.ctid, blocked.place, blocked.available_at, blocked.seq
+            FROM @.blocked AS blocked
+            WHERE blocked.queue = queue_name
+                AND blocked.group_name = job_group
+                AND (blocked.place, blocked.available_at, blocked.seq)
+                    >= (gap.place, gap.available_at, gap.seq)
+            ORDER BY blocked.place, blocked.available_at, blocked.seq
+        )
+        OFFSET 0
+    ) AS outside_gap
+    LIMIT max_rows
+$$;
+
 -- Returns the earliest available_at of each group's arrivals. is_incomplete means that there were
 -- too many arrivals to read. The planner inlines this function. The txid parameters say where the
--- journal's unprocessed rows start, and `true` makes scan_journal() return only arrivals.
+-- journal's unprocessed rows start (journal_read.sql).
 CREATE OR REPLACE FUNCTION @.earliest_arrivals(
     queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals int DEFAULT 2000
 ) RETURNS TABLE (group_name bytea, available_at bigint, is_incomplete boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT e.group_name, min(e.first_available_at), sum(count(*)) OVER () >= max_arrivals
-    FROM @.scan_journal(queue_name, true, floor_txid, pending_txids, max_arrivals) e
-    GROUP BY e.group_name
+    SELECT
+        arrival.group_name,
+        min(arrival.first_available_at) AS available_at,
+        -- The sum is the number of arrivals that were read, over all groups.
+        sum(count(*)) OVER () >= max_arrivals AS is_incomplete
+    FROM @.scan_journal(
+        queue_name, arrivals => true, floor_txid => floor_txid, pending_txids => pending_txids,
+        max_rows => max_arrivals
+    ) AS arrival
+    GROUP BY arrival.group_name
 $$;
 
 -- Shrinks each gap to end before the jobs that the arrivals report. kv_commit() calls this before
@@ -91,20 +128,31 @@ LANGUAGE plpgsql AS $$
 DECLARE
     arrival record;
 BEGIN
-    IF NOT EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = state.queue) THEN
+    IF NOT EXISTS (SELECT FROM @.blocked_gap AS gap WHERE gap.queue = state.queue) THEN
         RETURN;
     END IF;
+
+    -- Visit the groups that have an arrival at or before the end of their gap.
     FOR arrival IN
-        SELECT a.* FROM @.earliest_arrivals(state.queue, state.floor_txid, state.pending_txids) a
-        WHERE a.is_incomplete OR a.available_at <= (
-            SELECT x.available_at FROM @.blocked_gap x
-            WHERE x.queue = state.queue AND x.group_name = a.group_name)
+        SELECT earliest.*
+        FROM @.earliest_arrivals(state.queue, state.floor_txid, state.pending_txids) AS earliest
+        WHERE earliest.is_incomplete
+            OR earliest.available_at <= (
+                SELECT gap.available_at
+                FROM @.blocked_gap AS gap
+                WHERE gap.queue = state.queue
+                    AND gap.group_name = earliest.group_name
+            )
     LOOP
         IF arrival.is_incomplete THEN
-            DELETE FROM @.blocked_gap x WHERE x.queue = state.queue;
+            DELETE FROM @.blocked_gap AS gap WHERE gap.queue = state.queue;
             RETURN;
         END IF;
-        UPDATE @.blocked_gap x SET available_at = arrival.available_at, seq = 0
-        WHERE x.queue = state.queue AND x.group_name = arrival.group_name;
+        UPDATE @.blocked_gap AS gap
+        SET
+            available_at = arrival.available_at,
+            seq = 0
+        WHERE gap.queue = state.queue
+            AND gap.group_name = arrival.group_name;
     END LOOP;
 END $$;

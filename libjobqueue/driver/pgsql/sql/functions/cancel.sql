@@ -9,47 +9,75 @@
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- A waiting job ends at once. It becomes dead, using these parameters:
---   dead_reason, history_entry  see mark_cancelled()
---   keeps_ms                    for each id, how long the dead job is retained
---   hook_numbers, hook_strings  encode the internal jobs that run the `failed` callbacks
---   deletes                     delete the job instead of making it dead
---
--- A reserved job can only be stopped by its worker, which finds a request in the column job.cancel:
---   request    0 for none, 1 to ask the handler to stop, or 2 to interrupt it; the highest stays
---   withdraws  remove an earlier request instead
---
--- These filters exclude jobs:
---   skip_locked            jobs that another transaction has locked
---   only_reserved          waiting jobs
---   skip_with_attachments  jobs that have saved values, such as the results of finished steps
+-- A waiting job ends at once, and becomes dead. A reserved job can only be stopped by its worker,
+-- so it gets a request in the column job.cancel.
 --
 -- Returns one code per id:
 -- - 0: the job was waiting, and has ended.
 -- - EEXISTS: the job is reserved. This is not a failure.
--- - ENOTFOUND: there is no such live job, or a filter excludes it.
+-- - ENOTFOUND: there is no such live job, or it was skipped.
 CREATE OR REPLACE FUNCTION @.cancel(
-    ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
-    hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
-    only_reserved boolean, withdraws boolean, skip_with_attachments boolean
+    ids text[],
+    -- For reserved jobs: 0 to do nothing, 1 to ask the handler to stop, or 2 to interrupt it.
+    request bigint,
+    -- For waiting jobs: the REASON_* code, and what to add to their list of attempts.
+    dead_reason bigint, history_entry bytea,
+    -- The encoded internal jobs that run the `failed` callbacks. See push_failure_hooks().
+    hook_numbers bigint[], hook_strings bytea[],
+    -- For each id, how long the dead job is retained.
+    keeps_ms bigint[],
+    -- Delete waiting jobs instead of making them dead.
+    deletes boolean,
+    -- Skip the jobs that another transaction has locked.
+    skip_locked boolean,
+    -- Skip waiting jobs.
+    only_reserved boolean,
+    -- Remove an earlier request instead of making one.
+    withdraws boolean,
+    -- Skip the jobs that have saved values, such as the results of finished steps.
+    skip_with_attachments boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
-    -- Lock the jobs. The array has NULL for each id that is not found. A worker that is
-    -- acknowledging a job waits for this lock and then sees the request.
-    seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
-        THEN (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
-            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE SKIP LOCKED)
-        ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
-            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE)
-        END FROM unnest(ids) u(id));
+    -- The job of each id, or NULL if it is missing or skipped.
+    seqs bigint[];
     -- Two arrays of seqs: `removed` has the waiting jobs, whose entries are deleted below, and
     -- `reserved` has the others.
     jobs record;
 BEGIN
+    -- Lock the jobs. A worker that is acknowledging one waits, and then sees the request.
+    seqs := ARRAY(
+        SELECT CASE
+            WHEN skip_locked
+                THEN (
+                    SELECT job.seq
+                    FROM @.job AS job
+                    WHERE job.id = given.id
+                        AND job.state = {LIVE}
+                        AND NOT (skip_with_attachments AND job.has_attachments)
+                    FOR NO KEY UPDATE SKIP LOCKED
+                )
+            ELSE (
+                SELECT job.seq
+                FROM @.job AS job
+                WHERE job.id = given.id
+                    AND job.state = {LIVE}
+                    AND NOT (skip_with_attachments AND job.has_attachments)
+                FOR NO KEY UPDATE
+            )
+        END
+        FROM unnest(ids) AS given(id)
+    );
+
     IF only_reserved THEN
         -- Replace the waiting jobs by NULL, as if they had not been found.
         seqs := ARRAY(
-            SELECT (SELECT r.seq FROM @.reserved r WHERE r.seq = u.seq) FROM unnest(seqs) u(seq));
+            SELECT (
+                SELECT reservation.seq
+                FROM @.reserved AS reservation
+                WHERE reservation.seq = given.seq
+            )
+            FROM unnest(seqs) AS given(seq)
+        );
         SELECT '{}'::bigint[] AS removed, array_remove(seqs, NULL) AS reserved INTO jobs;
     ELSE
         jobs := @.remove_waiting_entries(array_remove(seqs, NULL));
@@ -60,9 +88,11 @@ BEGIN
 
     -- Record or withdraw the request for the reserved jobs.
     IF withdraws THEN
-        UPDATE @.job j SET cancel = NULL WHERE j.seq = ANY (jobs.reserved);
+        UPDATE @.job AS job SET cancel = NULL WHERE job.seq = ANY (jobs.reserved);
     ELSIF request > 0 AND jobs.reserved <> '{}' THEN
-        UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
+        UPDATE @.job AS job
+        SET cancel = greatest(job.cancel, request)
+        WHERE job.seq = ANY (jobs.reserved);
         PERFORM @.notify_control(is_restart => false);
     END IF;
 
@@ -72,9 +102,13 @@ BEGIN
     IF array_position(seqs, NULL) IS NOT NULL THEN
         PERFORM @.await_standbys();
     END IF;
-    RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN {ENOTFOUND}
-        WHEN u.seq = ANY (jobs.reserved) THEN {EEXISTS} ELSE 0 END
-    FROM unnest(seqs) u(seq);
+    RETURN QUERY
+    SELECT CASE
+        WHEN given.seq IS NULL THEN {ENOTFOUND}
+        WHEN given.seq = ANY (jobs.reserved) THEN {EEXISTS}
+        ELSE 0
+    END
+    FROM unnest(seqs) AS given(seq);
 END $$;
 
 -- Deletes the jobs in `waiting`, or makes them dead. `seqs` has one element for each id that was
@@ -92,12 +126,17 @@ DECLARE
 BEGIN
     -- Handle the jobs of one queue and retention period at a time.
     FOR part IN
-        SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
-            array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
-            array_agg(j.successor) FILTER (WHERE j.successor IS NOT NULL) AS successors
-        FROM unnest(seqs, keeps_ms) WITH ORDINALITY u(seq, keep_ms, i),
-            LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
-        WHERE u.seq = ANY (waiting) GROUP BY 1, 2
+        SELECT
+            job.queue,
+            CASE WHEN NOT deletes THEN given.keep_ms END AS keep_ms,
+            array_agg(given.seq) AS seqs,
+            array_agg(given.i::int) AS positions,
+            array_agg(job.successor) FILTER (WHERE job.successor IS NOT NULL) AS successors
+        FROM unnest(seqs, keeps_ms) WITH ORDINALITY AS given(seq, keep_ms, i),
+            LATERAL (SELECT * FROM @.job AS job WHERE job.seq = given.seq OFFSET 0) AS job
+        WHERE given.seq = ANY (waiting)
+        -- The queue and keep_ms.
+        GROUP BY 1, 2
     LOOP
         IF deletes THEN
             PERFORM @.discard_jobs(part.queue, part.seqs, {JOB_EVENT_CLEARED});
@@ -129,14 +168,26 @@ BEGIN
     IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
         PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
-    -- `admission = 0` says that the job holds no slot, and has_detail that it has a history row.
+
     WITH updated AS (
-        UPDATE @.job j SET
-            state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
-            cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-            has_detail = j.has_detail OR history_entry IS NOT NULL
-        WHERE j.seq = ANY (seqs) RETURNING j.id)
-    SELECT array_agg(u.id) INTO ids FROM updated u;
+        UPDATE @.job AS job
+        SET
+            state = {DEAD},
+            reason = dead_reason,
+            died_at = now_ms,
+            rescued = false,
+            -- The job no longer holds a slot.
+            admission = 0,
+            cancel = NULL,
+            keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            -- Whether it has a row in job_detail, which holds the history.
+            has_detail = job.has_detail OR history_entry IS NOT NULL
+        WHERE job.seq = ANY (seqs)
+        RETURNING job.id
+    )
+    SELECT array_agg(updated.id)
+    INTO ids
+    FROM updated;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
     -- Dead jobs count against the queue's capacity, unless they were cancelled.
     IF dead_reason = {REASON_CANCELLED} THEN

@@ -6,14 +6,19 @@
 -- limited queue inserts a size_delta row. The jobs that existed before the limit was set have no
 -- such rows, so a push first counts the jobs and inserts the difference as a row marked `counted`.
 -- From then on, the sum of the rows is the queue's size. Before a push is rejected, the queue is
--- counted again and the sum is corrected.
+-- counted again and the sum is corrected. For example, these rows give the size 42:
+--
+--   delta  counted
+--     +40  true     the first push found 40 jobs
+--      +3  false    it added three
+--      -1  false    a job has completed
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN (SELECT c.value FROM @.capacity c WHERE c.queue = queue_name);
+    RETURN (SELECT capacity.value FROM @.capacity AS capacity WHERE capacity.queue = queue_name);
 END $$;
 
 -- Sets the capacity, where 0 means unlimited, and returns it.
@@ -22,60 +27,15 @@ RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     old_value bigint := @.get_capacity(queue_name);
 BEGIN
-    INSERT INTO @.capacity (queue, value) VALUES (queue_name, new_value)
-    ON CONFLICT (queue) DO UPDATE SET value = excluded.value;
+    INSERT INTO @.capacity (queue, value)
+    VALUES (queue_name, new_value)
+    ON CONFLICT (queue) DO UPDATE
+    SET value = excluded.value;
     -- The size is not tracked while a queue is unlimited, so old rows would give a wrong sum.
     IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
-        DELETE FROM @.size_delta d WHERE d.queue = queue_name;
+        DELETE FROM @.size_delta AS change WHERE change.queue = queue_name;
     END IF;
     RETURN new_value;
-END $$;
-
--- Counts the jobs that occupy capacity, in the snapshot of the calling statement. These are all
--- jobs except the done and the cancelled ones.
-CREATE OR REPLACE FUNCTION @.count_jobs(queue_name text) RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN (SELECT count(*) FROM @.ready e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM @.rescued e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM @.delayed e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM @.blocked e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM @.queue_reservations(queue_name))
-        + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL
-            AND j.reason <> {REASON_CANCELLED});
-END $$;
-
--- Merges a queue's size_delta rows into one. Does nothing at isolation levels above READ COMMITTED,
--- where a concurrent merge could cause a serialization failure.
-CREATE OR REPLACE FUNCTION @.compact_size_deltas(queue_name text) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF current_setting('transaction_isolation') = 'read committed' THEN
-        WITH merged AS (
-            DELETE FROM @.size_delta d WHERE d.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM @.size_delta x WHERE x.queue = queue_name
-                LIMIT 1000 FOR UPDATE SKIP LOCKED))
-            RETURNING d.*)
-        INSERT INTO @.size_delta (queue, delta, counted, valid_until)
-        SELECT queue_name, sum(m.delta), bool_or(m.counted), max(m.valid_until) FROM merged m
-        HAVING count(*) > 0;
-    END IF;
-END $$;
-
--- Records that job_count jobs have left a queue, if it is limited. A negative job_count records
--- added jobs, without checking that they fit.
-CREATE OR REPLACE FUNCTION @.free_capacity(queue_name text, job_count bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF job_count <> 0
-        AND EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name AND c.value > 0)
-    THEN
-        INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, -job_count);
-        -- Pushes compact the deltas too, but a queue can drain without any push.
-        IF random() < 0.02 THEN
-            PERFORM @.compact_size_deltas(queue_name);
-        END IF;
-    END IF;
 END $$;
 
 -- Returns how many jobs still fit, or NULL for an unlimited queue.
@@ -92,13 +52,23 @@ DECLARE
     known record;
     actual record;
 BEGIN
-    SELECT c.value INTO capacity FROM @.capacity c WHERE c.queue = queue_name AND c.value > 0;
+    SELECT capacity.value
+    INTO capacity
+    FROM @.capacity AS capacity
+    WHERE capacity.queue = queue_name
+        AND capacity.value > 0;
     IF NOT FOUND THEN
         RETURN NULL;
     END IF;
-    SELECT sum(d.delta) AS size, bool_or(d.counted) AS counted, count(*) AS deltas,
-        max(d.valid_until) AS valid_until
-    INTO known FROM @.size_delta d WHERE d.queue = queue_name;
+
+    SELECT
+        sum(change.delta) AS size,
+        bool_or(change.counted) AS counted,
+        count(*) AS deltas,
+        max(change.valid_until) AS valid_until
+    INTO known
+    FROM @.size_delta AS change
+    WHERE change.queue = queue_name;
     IF known.deltas >= max_deltas THEN
         PERFORM @.compact_size_deltas(queue_name);
     END IF;
@@ -114,13 +84,91 @@ BEGIN
     THEN
         RETURN capacity - @.count_jobs(queue_name);
     END IF;
-    SELECT @.count_jobs(queue_name) AS size, coalesce(sum(d.delta), 0) AS recorded
-    INTO actual FROM @.size_delta d WHERE d.queue = queue_name;
+    SELECT
+        @.count_jobs(queue_name) AS size,
+        coalesce(sum(change.delta), 0) AS recorded
+    INTO actual
+    FROM @.size_delta AS change
+    WHERE change.queue = queue_name;
     -- The count of a large queue is trusted for 1 ms per 300 jobs, which is about ten times as long
     -- as counting takes.
     INSERT INTO @.size_delta (queue, delta, counted, valid_until)
-    SELECT queue_name, actual.size - actual.recorded, true,
-        CASE WHEN actual.size >= large_size THEN @.now_ms() + least(actual.size / 300, 1000) END
-    WHERE actual.size <> actual.recorded OR actual.size >= large_size OR known.counted IS NOT TRUE;
+    SELECT
+        queue_name AS queue,
+        actual.size - actual.recorded AS delta,
+        true AS counted,
+        CASE
+            WHEN actual.size >= large_size THEN @.now_ms() + least(actual.size / 300, 1000)
+        END AS valid_until
+    WHERE actual.size <> actual.recorded
+        OR actual.size >= large_size
+        OR known.counted IS NOT TRUE;
     RETURN capacity - actual.size;
+END $$;
+
+-- Records that job_count jobs have left a queue, if it is limited. A negative job_count records
+-- added jobs, without checking that they fit.
+CREATE OR REPLACE FUNCTION @.free_capacity(queue_name text, job_count bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF job_count <> 0
+        AND EXISTS (
+            SELECT FROM @.capacity AS capacity
+            WHERE capacity.queue = queue_name
+                AND capacity.value > 0
+        )
+    THEN
+        INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, -job_count);
+        -- Pushes compact the deltas too, but a queue can drain without any push.
+        IF random() < 0.02 THEN
+            PERFORM @.compact_size_deltas(queue_name);
+        END IF;
+    END IF;
+END $$;
+
+-- Counts the jobs that occupy capacity, in the snapshot of the calling statement. These are all
+-- jobs except the done and the cancelled ones.
+CREATE OR REPLACE FUNCTION @.count_jobs(queue_name text) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT count(*) FROM @.ready AS ready WHERE ready.queue = queue_name)
+        + (SELECT count(*) FROM @.rescued AS rescued WHERE rescued.queue = queue_name)
+        + (SELECT count(*) FROM @.delayed AS delayed WHERE delayed.queue = queue_name)
+        + (SELECT count(*) FROM @.blocked AS blocked WHERE blocked.queue = queue_name)
+        + (SELECT count(*) FROM @.queue_reservations(queue_name))
+        + (
+            SELECT count(*)
+            FROM @.job AS job
+            WHERE job.queue = queue_name
+                AND job.died_at IS NOT NULL
+                AND job.reason <> {REASON_CANCELLED}
+        );
+END $$;
+
+-- Merges a queue's size_delta rows into one. Does nothing at isolation levels above READ COMMITTED,
+-- where a concurrent merge could cause a serialization failure.
+CREATE OR REPLACE FUNCTION @.compact_size_deltas(queue_name text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('transaction_isolation') = 'read committed' THEN
+        WITH merged AS (
+            DELETE FROM @.size_delta AS change
+            WHERE change.ctid = ANY (ARRAY(
+                SELECT candidate.ctid
+                FROM @.size_delta AS candidate
+                WHERE candidate.queue = queue_name
+                LIMIT 1000
+                FOR UPDATE SKIP LOCKED
+            ))
+            RETURNING change.*
+        )
+        INSERT INTO @.size_delta (queue, delta, counted, valid_until)
+        SELECT
+            queue_name AS queue,
+            sum(merged.delta) AS delta,
+            bool_or(merged.counted) AS counted,
+            max(merged.valid_until) AS valid_until
+        FROM merged
+        HAVING count(*) > 0;
+    END IF;
 END $$;

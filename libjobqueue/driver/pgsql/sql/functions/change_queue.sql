@@ -13,51 +13,6 @@
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Moves one locked job. Returns 0, or ENOTFOUND if a worker has just reserved it, which the lock
--- does not prevent. The job's available_at is lowered to latest_at, unless that is NULL.
-CREATE OR REPLACE FUNCTION @.set_queue(
-    job_seq bigint, job_state int, source text, target text, latest_at bigint, now_ms bigint
-) RETURNS int LANGUAGE plpgsql AS $$
-DECLARE
-    moved record;
-BEGIN
-    -- remove_entries() returns the jobs whose entry it has deleted.
-    IF job_state <> {DEAD} AND @.remove_entries(job_seq) = '{}' THEN
-        RETURN {ENOTFOUND};
-    END IF;
-
-    -- An admitted job occupies a slot of the source's limits. journal_changes() frees the slot by
-    -- logging that the job's admission flags become 0. A worker is then woken to admit another job.
-    -- The second argument is what to tell the job's chain or batch: nothing, as it has not ended.
-    IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
-        PERFORM @.notify_queue(source, now_ms, now_ms);
-    END IF;
-
-    -- Undo what the source's limits have done to the job:
-    -- - Blocked jobs wait in one list per group, such as a tenant. A job that was pushed without a
-    --   group may have been put into the default group, whose name is the byte 0x01.
-    -- - A limit on one job name or tag moves the matching jobs to a list of their own, so that they
-    --   do not hold up the rest of their group. It does so by adding a suffix to group_name.
-    -- - They may have admitted it. That clears the lowest bit of `rank`, so that it sorts first.
-    UPDATE @.job j SET
-        queue = target, group_name = nullif({group_without_suffix}, decode('01', 'hex')),
-        available_at = least(j.available_at, latest_at), admission = 0, rank = j.rank | 1,
-        rescued = false
-    WHERE j.seq = job_seq
-    RETURNING j.rank, j.available_at, length(j.body) AS size, j.group_name, j.has_attachments
-    INTO moved;
-
-    -- Attachments are values stored with the job, such as the saved progress of its handler.
-    IF moved.has_attachments THEN
-        UPDATE @.attachment a SET queue = target WHERE a.queue = source AND a.seq = job_seq;
-    END IF;
-    IF job_state <> {DEAD} THEN
-        PERFORM @.add_entry(job_seq, target, moved.rank, moved.available_at, moved.size, now_ms,
-            needs_admission => moved.group_name IS NOT NULL);
-    END IF;
-    RETURN 0;
-END $$;
-
 -- Returns one result per id:
 -- - 0: the job has moved, or with dry_run would have.
 -- - ENOTFOUND: the source has no such waiting job (or dead job, if `dead` is set).
@@ -87,24 +42,33 @@ DECLARE
 BEGIN
     -- `i` is the position in `ids`. Jobs that this query leaves out keep the result ENOTFOUND.
     FOR candidate IN
-        SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, {unreserved_state} AS state,
+        SELECT
+            given.i,
+            j.seq,
+            j.unique_key,
+            j.admission,
+            j.reason,
+            {unreserved_state} AS state,
             CASE
-                -- For a job with a unique key, the column `predecessor` is one of:
-                --   NULL          the job holds the key
-                --   KEY_RELEASED  a special value: the job has given up the key early
-                --   a seq         the job waits for the key, which the job with that seq holds
                 -- A job that holds no unique key and waits for none can always move.
                 WHEN dead OR j.unique_key IS NULL OR j.predecessor = {KEY_RELEASED} THEN 0
+                -- It waits for another job's key.
                 WHEN j.predecessor IS NOT NULL THEN {EPENDING}
-                WHEN (SELECT s.predecessor = j.seq AND s.state = {LIVE}
-                    FROM @.job s WHERE s.seq = j.successor) THEN {EPENDING}
+                -- Another job still waits for its key.
+                WHEN (
+                    SELECT successor_job.predecessor = j.seq AND successor_job.state = {LIVE}
+                    FROM @.job AS successor_job
+                    WHERE successor_job.seq = j.successor
+                ) THEN {EPENDING}
                 WHEN @.key_has_owner(target, j.unique_key) THEN {EEXISTS}
                 ELSE 0
             END AS result
-        FROM unnest(seqs) WITH ORDINALITY u(seq, i),
-            LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
-        WHERE j.queue = source AND j.state = CASE WHEN dead THEN {DEAD} ELSE {LIVE} END
-            AND NOT (j.has_attachments AND coalesce(j.fence, 0) > fences[u.i])
+        FROM unnest(seqs) WITH ORDINALITY AS given(seq, i),
+            LATERAL (SELECT * FROM @.job AS job WHERE job.seq = given.seq OFFSET 0) AS j
+        WHERE j.queue = source
+            AND j.state = CASE WHEN dead THEN {DEAD} ELSE {LIVE} END
+            -- Leave out a job that may have started a child since the caller examined it.
+            AND NOT (j.has_attachments AND coalesce(j.fence, 0) > fences[given.i])
     LOOP
         results[candidate.i] := candidate.result;
         CONTINUE WHEN candidate.result <> 0 OR dry_run;
@@ -130,6 +94,7 @@ BEGIN
         END IF;
     END LOOP;
 
+    -- The jobs now count against the maximum size of the target instead of the source.
     PERFORM @.free_capacity(source, size_change), @.free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
         -- add_entry() has announced each blocked job to the target's limits with an "arrival"
@@ -141,4 +106,57 @@ BEGIN
         PERFORM @.notify_queue(target, now_ms, now_ms, size_change);
     END IF;
     RETURN QUERY SELECT unnest(results);
+END $$;
+
+-- Moves one locked job. Returns 0, or ENOTFOUND if a worker has just reserved it, which the lock
+-- does not prevent. The job's available_at is lowered to latest_at, unless that is NULL.
+CREATE OR REPLACE FUNCTION @.set_queue(
+    job_seq bigint, job_state int, source text, target text, latest_at bigint, now_ms bigint
+) RETURNS int LANGUAGE plpgsql AS $$
+DECLARE
+    moved record;
+BEGIN
+    -- remove_entries() returns the jobs whose entry it has deleted.
+    IF job_state <> {DEAD} AND @.remove_entries(job_seq) = '{}' THEN
+        RETURN {ENOTFOUND};
+    END IF;
+
+    -- An admitted job occupies a slot of the source's limits. journal_changes() frees the slot by
+    -- logging that the job's admission flags become 0. A worker is then woken to admit another job.
+    -- The second argument is what to tell the job's chain or batch: nothing, as it has not ended.
+    IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
+        PERFORM @.notify_queue(source, now_ms, now_ms);
+    END IF;
+
+    -- Move the job, and undo what the source's limits have done to it.
+    UPDATE @.job AS j
+    SET
+        queue = target,
+        -- Restore the group, such as a tenant, with which the job was pushed. A limit on one job
+        -- name may have added a suffix, to let those jobs wait apart from the tenant's others. A
+        -- job without a group may have been put into the default group, whose name is the byte
+        -- 0x01.
+        group_name = nullif({group_without_suffix}, decode('01', 'hex')),
+        available_at = least(j.available_at, latest_at),
+        admission = 0,
+        -- Admitting lowers the odd rank by one, as from 19 to 18, so that the job sorts first.
+        rank = j.rank | 1,
+        -- Forget that the job was recovered from a dead worker.
+        rescued = false
+    WHERE j.seq = job_seq
+    RETURNING j.rank, j.available_at, length(j.body) AS size, j.group_name, j.has_attachments
+    INTO moved;
+
+    -- Attachments are values stored with the job, such as the saved progress of its handler.
+    IF moved.has_attachments THEN
+        UPDATE @.attachment AS attachment
+        SET queue = target
+        WHERE attachment.queue = source
+            AND attachment.seq = job_seq;
+    END IF;
+    IF job_state <> {DEAD} THEN
+        PERFORM @.add_entry(job_seq, target, moved.rank, moved.available_at, moved.size, now_ms,
+            needs_admission => moved.group_name IS NOT NULL);
+    END IF;
+    RETURN 0;
 END $$;

@@ -15,47 +15,62 @@ CREATE OR REPLACE FUNCTION @.complete_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    batch record;
+    one_fetch record;
     completed record;
     deleted_count bigint;
 BEGIN
     -- End the reservations with one DELETE per fetch (nonce). A single join of `reserved` to the
     -- arrays would take quadratic time whenever the table was analyzed while it was empty.
-    FOR batch IN
-        SELECT u.nonce, array_agg(u.seq) AS members
-        FROM unnest(done_seqs, done_nonces) u(seq, nonce) GROUP BY u.nonce
+    FOR one_fetch IN
+        SELECT done.nonce, array_agg(done.seq) AS job_seqs
+        FROM unnest(done_seqs, done_nonces) AS done(seq, nonce)
+        GROUP BY done.nonce
     LOOP
         FOR completed IN
             WITH deleted AS (
-                DELETE FROM @.reserved r
-                WHERE r.seq = ANY (batch.members) AND r.nonce = batch.nonce
-                    AND r.worker + 0 = worker_key
-                RETURNING r.seq, r.queue)
-            SELECT d.queue, array_agg(d.seq) AS members FROM deleted d GROUP BY d.queue
+                DELETE FROM @.reserved AS reservation
+                WHERE reservation.seq = ANY (one_fetch.job_seqs)
+                    AND reservation.nonce = one_fetch.nonce
+                    AND reservation.worker + 0 = worker_key
+                RETURNING reservation.seq, reservation.queue
+            )
+            SELECT deleted.queue, array_agg(deleted.seq) AS job_seqs
+            FROM deleted
+            GROUP BY deleted.queue
         LOOP
-            seqs := seqs || completed.members;
-            nonces := nonces || array_fill(batch.nonce, ARRAY[cardinality(completed.members)]);
-            PERFORM @.free_capacity(completed.queue, cardinality(completed.members));
+            seqs := seqs || completed.job_seqs;
+            nonces := nonces || array_fill(one_fetch.nonce, ARRAY[cardinality(completed.job_seqs)]);
+            PERFORM @.free_capacity(completed.queue, cardinality(completed.job_seqs));
         END LOOP;
     END LOOP;
 
-    -- Most jobs need only this DELETE. It leaves those that have related rows, count against a
-    -- limit (admission), or belong to a chain or batch (journaled). It also leaves those that must
-    -- pass on a unique key, for which has_detail is set too.
-    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
-        AND j.admission = 0 AND NOT j.journaled;
+    -- Most jobs need only this DELETE.
+    DELETE FROM @.job AS job
+    WHERE job.seq = ANY (seqs)
+        -- The job has no error, history or result to delete, and no unique key to pass on.
+        AND NOT job.has_detail
+        AND NOT job.has_attachments
+        -- It counts against no concurrency limit.
+        AND job.admission = 0
+        -- It belongs to no chain or batch.
+        AND NOT job.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
+
     IF deleted_count < cardinality(seqs) THEN
-        -- Report the accepted jobs with their results, in the order of the call. If a job occurs
-        -- twice, its first result counts.
-        PERFORM @.journal_changes(array_agg(s.seq ORDER BY s.ordinal), {JOB_EVENT_DONE},
-            results => array_agg(s.result ORDER BY s.ordinal))
+        -- Tell the limits, chains and batches of the remaining jobs that these are done, in the
+        -- order of the call. If a job occurs twice, its first result counts.
+        PERFORM @.journal_changes(
+            array_agg(accepted.seq ORDER BY accepted.ordinal),
+            {JOB_EVENT_DONE},
+            results => array_agg(accepted.result ORDER BY accepted.ordinal)
+        )
         FROM (
-            SELECT DISTINCT ON (u.seq) u.*
-            FROM unnest(done_seqs, done_nonces, done_results)
-                WITH ORDINALITY u(seq, nonce, result, ordinal)
-            WHERE (u.seq, u.nonce) IN (SELECT * FROM unnest(seqs, nonces))
-            ORDER BY u.seq, u.ordinal) s;
+            SELECT DISTINCT ON (done.seq) done.*
+            FROM unnest(done_seqs, done_nonces, done_results) WITH ORDINALITY
+                AS done(seq, nonce, result, ordinal)
+            WHERE (done.seq, done.nonce) IN (SELECT * FROM unnest(seqs, nonces))
+            ORDER BY done.seq, done.ordinal
+        ) AS accepted;
         PERFORM @.delete_jobs(seqs, now_ms);
     END IF;
 END $$;

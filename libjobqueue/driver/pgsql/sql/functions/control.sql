@@ -7,16 +7,6 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Tells the workers of a pause, resume, restart or cancel request, by incrementing control.version
--- and sending a notification. A restart also increments control.generation.
-CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO @.control AS c (version, generation) VALUES (1, is_restart::int)
-    ON CONFLICT (id) DO UPDATE
-        SET version = c.version + 1, generation = c.generation + excluded.generation;
-    PERFORM @.notify({NOTIFY_CONTROL});
-END $$;
-
 -- Applies a CONTROL_* action (read, pause, resume or restart). An empty name means all queues.
 --
 -- A pause lasts for `ttl` milliseconds. With a `ttl` of 0 it lasts until it is resumed, and its
@@ -32,18 +22,51 @@ CREATE OR REPLACE FUNCTION @.set_control(
 BEGIN
     now_ms := @.now_ms();
     IF action <> {CONTROL_READ} THEN
-        PERFORM @.notify_control(action = {CONTROL_RESTART});
+        PERFORM @.notify_control(is_restart => action = {CONTROL_RESTART});
         -- Delete the expired pauses.
-        DELETE FROM @.pause p WHERE p.until BETWEEN 1 AND now_ms;
+        DELETE FROM @.pause AS pause
+        WHERE pause.until >= 1
+            AND pause.until <= now_ms;
     END IF;
     IF action = {CONTROL_PAUSE} THEN
         INSERT INTO @.pause (queue, until, attribution)
-        VALUES (queue_name, CASE WHEN ttl > 0 THEN now_ms + ttl ELSE 0 END, new_attribution)
-        ON CONFLICT (queue) DO UPDATE SET until = excluded.until, attribution = new_attribution;
+        SELECT
+            queue_name AS queue,
+            CASE WHEN ttl > 0 THEN now_ms + ttl ELSE 0 END AS until,
+            new_attribution AS attribution
+        ON CONFLICT (queue) DO UPDATE
+        SET
+            until = excluded.until,
+            attribution = new_attribution;
     ELSIF action = {CONTROL_RESUME} THEN
-        DELETE FROM @.pause p WHERE p.queue = queue_name;
+        DELETE FROM @.pause AS pause WHERE pause.queue = queue_name;
     END IF;
-    SELECT c.version, c.generation INTO control_version, generation FROM @.control c;
-    RETURN QUERY SELECT now_ms, control_version, generation, p.queue, p.until, p.attribution
-    FROM (SELECT) one_row LEFT JOIN @.pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
+
+    SELECT control.version, control.generation
+    INTO control_version, generation
+    FROM @.control AS control;
+    RETURN QUERY
+    SELECT
+        now_ms,
+        control_version,
+        generation,
+        pause.queue AS paused_queue,
+        pause.until AS paused_until,
+        pause.attribution AS pause_attribution
+    FROM (SELECT) AS one_row
+    LEFT JOIN @.pause AS pause ON pause.until = 0 OR pause.until > now_ms
+    ORDER BY pause.queue;
+END $$;
+
+-- Tells the workers of a pause, resume, restart or cancel request, by incrementing control.version
+-- and sending a notification. A restart also increments control.generation.
+CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO @.control AS control (version, generation)
+    VALUES (1, CASE WHEN is_restart THEN 1 ELSE 0 END)
+    ON CONFLICT (id) DO UPDATE
+    SET
+        version = control.version + 1,
+        generation = control.generation + excluded.generation;
+    PERFORM @.notify({NOTIFY_CONTROL});
 END $$;

@@ -13,22 +13,38 @@
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns the queue's state, or initial values. The planner inlines this function.
---
--- floor_txid and pending_txids are transaction ids that say where the unprocessed job events start
--- (journal_read.sql). After a restore or logical replication into another cluster, they could hide
--- new events, because that cluster has its own ids. They are therefore reset in such a copy of the
--- row, which is recognized by an xmin that differs from the txid that was saved.
 CREATE OR REPLACE FUNCTION @.get_coordinator(queue_name text) RETURNS SETOF @.coordinator
 LANGUAGE sql STABLE AS $$
-    SELECT coalesce(c.version, 0), c.txid, coalesce(c.claim, 0), coalesce(c.claimed_until, 0),
-        coalesce(c.wake_at, 0), c.recount_at, CASE WHEN c.is_local THEN c.floor_txid ELSE 0 END,
-        coalesce(c.flags, 0), queue_name, CASE WHEN c.is_local THEN c.pending_txids END,
-        c.recount_groups, c.gap_starts, c.gap_ends
-    FROM (SELECT) one_row LEFT JOIN (
-        -- xmin has only the low 32 bits of a transaction id.
-        SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
-        FROM @.coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
-    ) c ON true
+    SELECT
+        coalesce(saved.version, 0) AS version,
+        saved.txid,
+        -- The token of the round in progress, and when it expires.
+        coalesce(saved.claim, 0) AS claim,
+        coalesce(saved.claimed_until, 0) AS claimed_until,
+        coalesce(saved.wake_at, 0) AS wake_at,
+        saved.recount_at,
+        -- This and pending_txids are transaction ids that say where the unprocessed job events
+        -- start (journal_read.sql). Ids from another cluster could hide new events, so they are
+        -- reset.
+        CASE WHEN saved.is_local THEN saved.floor_txid ELSE 0 END AS floor_txid,
+        coalesce(saved.flags, 0) AS flags,
+        queue_name AS queue,
+        CASE WHEN saved.is_local THEN saved.pending_txids END AS pending_txids,
+        saved.recount_groups,
+        saved.gap_starts,
+        saved.gap_ends
+    FROM (SELECT) AS one_row
+    LEFT JOIN (
+        SELECT
+            coordinator.*,
+            -- False if a restore or logical replication has copied the row here. Its writer (xmin,
+            -- the low 32 bits of a transaction id) is then not the one that saved it (txid).
+            coordinator.xmin::text::bigint = coordinator.txid % 4294967296 AS is_local
+        FROM @.coordinator AS coordinator
+        WHERE coordinator.queue = queue_name
+        ORDER BY coordinator.version DESC
+        LIMIT 1
+    ) AS saved ON true
 $$;
 
 -- Takes the queue's advisory lock until the transaction ends, and returns the current state.
@@ -51,10 +67,15 @@ END $$;
 
 -- Replaces the row that lock_coordinator() returned. Above READ COMMITTED that row may be out of
 -- date. The statements then raise a serialization failure, and the driver repeats the call.
+--
+-- The new row gets the next version, so it is found at the end of the index, however many old rows
+-- vacuum has yet to remove.
 CREATE OR REPLACE FUNCTION @.save_coordinator(state @.coordinator) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    DELETE FROM @.coordinator c WHERE c.queue = state.queue AND c.version = state.version;
+    DELETE FROM @.coordinator AS coordinator
+    WHERE coordinator.queue = state.queue
+        AND coordinator.version = state.version;
     state.version := state.version + 1;
     state.txid := txid_current();
     INSERT INTO @.coordinator SELECT (state).* ON CONFLICT DO NOTHING;
@@ -73,18 +94,43 @@ END $$;
 CREATE OR REPLACE FUNCTION @.queue_status(queue_name text, now_ms bigint)
 RETURNS TABLE (flags int, due_at bigint, claimed_until bigint, round_at bigint)
 LANGUAGE sql STABLE AS $$
-    SELECT s.flags, s.due_at, s.claimed_until,
-        CASE WHEN r.wanted_at < s.claimed_until THEN s.claimed_until ELSE r.wanted_at END
-    FROM (
-        SELECT c.flags,
-            CASE WHEN c.claimed_until > now_ms THEN c.claimed_until END AS claimed_until,
-            least(nullif(c.wake_at, 0), c.recount_at, (
-                SELECT now_ms FROM (VALUES (false), (true)) v(arrivals),
-                    @.scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
-                LIMIT 1)) AS due_at
-        -- `OFFSET 0` keeps the planner from repeating the subquery for each use of due_at.
-        FROM @.get_coordinator(queue_name) c OFFSET 0
-    ) s, LATERAL (
-        SELECT least(s.due_at, CASE WHEN s.flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END)
-    ) r(wanted_at)
+    SELECT
+        status.flags,
+        status.due_at,
+        status.claimed_until,
+        CASE
+            WHEN next_round.wanted_at < status.claimed_until THEN status.claimed_until
+            ELSE next_round.wanted_at
+        END AS round_at
+    FROM
+        (
+            SELECT
+                state.flags,
+                CASE
+                    WHEN state.claimed_until > now_ms THEN state.claimed_until
+                END AS claimed_until,
+                least(
+                    nullif(state.wake_at, 0),
+                    state.recount_at,
+                    -- Now, if there is an event in the journal. "Arrivals" (newly waiting jobs) and
+                    -- other events are indexed separately.
+                    (
+                        SELECT now_ms
+                        FROM (VALUES (false), (true)) AS part(arrivals),
+                            @.scan_journal(
+                                queue_name, part.arrivals, state.floor_txid, state.pending_txids,
+                                max_rows => 1
+                            ) AS entry
+                        LIMIT 1
+                    )
+                ) AS due_at
+            -- `OFFSET 0` keeps the planner from repeating the subquery for each use of due_at.
+            FROM @.get_coordinator(queue_name) AS state
+            OFFSET 0
+        ) AS status,
+        LATERAL (
+            SELECT least(
+                status.due_at, CASE WHEN status.flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END
+            ) AS wanted_at
+        ) AS next_round
 $$;

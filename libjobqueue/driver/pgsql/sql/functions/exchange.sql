@@ -17,6 +17,14 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
+-- The steps are:
+-- 1. Record which jobs the worker has started.
+-- 2. Settle the finished jobs.
+-- 3. Reserve new jobs.
+-- 4. Make sure that the worker has a lease for them.
+-- 5. Update its registration for notifications.
+-- 6. Return a summary and the jobs.
+--
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
 -- reservation of a running job, which would then be delivered again with the same fence (the
 -- fencing token, which must grow with each delivery).
@@ -58,9 +66,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     listener_key bigint, deregister boolean, wakeups text[],
     -- The jobs that the worker has started. They count as crashed if its lease expires.
     running_seqs bigint[], running_nonces bigint[],
-    -- The caller wants to skip finished jobs that another transaction has locked. Unlike SKIP
-    -- LOCKED, this function skips nothing itself: it raises lock_not_available instead of waiting,
-    -- which rolls back the whole call. exchange.c handles that error.
+    -- Raise lock_not_available if another transaction has locked a finished job. That rolls back
+    -- the whole call, and exchange.c handles the error. This function skips nothing itself.
     skip_locked boolean DEFAULT false
 ) RETURNS TABLE (
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
@@ -73,9 +80,9 @@ CREATE OR REPLACE FUNCTION @.exchange(
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
-    worker record := @.find_worker(worker_id, now_ms);
+    caller record := @.find_worker(worker_id, now_ms);
     -- An unknown worker gets its key now, and its row in step 4 if it reserves anything.
-    worker_key int := coalesce(worker.key, nextval('@.worker_key'));
+    worker_key int := coalesce(caller.key, nextval('@.worker_key'));
     running_stored boolean := false;
     returned_count bigint;
 
@@ -104,11 +111,15 @@ DECLARE
     fetched record;
 BEGIN
     -- 1. Record which jobs the worker has started.
-    -- w.rescued means that its lease expired and its jobs were requeued. running_stored then stays
+    -- `rescued` means that its lease expired and its jobs were requeued. running_stored then stays
     -- false, which tells the worker not to run them.
     IF cardinality(running_seqs) > 0 THEN
-        UPDATE @.worker w SET running_seq = running_seqs, running_nonce = running_nonces
-        WHERE w.key = worker_key AND NOT w.rescued;
+        UPDATE @.worker AS worker
+        SET
+            running_seq = running_seqs,
+            running_nonce = running_nonces
+        WHERE worker.key = worker_key
+            AND NOT worker.rescued;
         running_stored := FOUND;
     END IF;
 
@@ -142,20 +153,39 @@ BEGIN
     -- 3. Reserve jobs from each queue in turn, until the batch is full.
     -- One statement examines all queues, so that a queue without jobs costs only a few lookups.
     FOR status IN
-        SELECT s.*, q.index,
-            (SELECT coalesce(sum(e.epoch), 0)::bigint FROM @.scan_epoch e WHERE e.queue = q.name)
-                AS epoch,
+        SELECT
+            round_status.*,
+            polled.index,
+            (
+                SELECT coalesce(sum(scan_epoch.epoch), 0)::bigint
+                FROM @.scan_epoch AS scan_epoch
+                WHERE scan_epoch.queue = polled.name
+            ) AS epoch,
             clock_timestamp() AS check_started,
             -- is_empty is NULL if the queue is not checked. The check reads the index from the
             -- start, so its duration is reported in `scans`.
-            CASE WHEN max_jobs > 0
-                AND coalesce(scan_modes[q.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
-            THEN coalesce(
-                (SELECT false FROM @.ready e WHERE e.queue = q.name LIMIT 1),
-                (SELECT false FROM @.rescued e WHERE e.queue = q.name LIMIT 1), true)
+            CASE
+                WHEN max_jobs > 0
+                    AND coalesce(scan_modes[polled.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
+                    THEN coalesce(
+                        (
+                            SELECT false
+                            FROM @.ready AS ready
+                            WHERE ready.queue = polled.name
+                            LIMIT 1
+                        ),
+                        (
+                            SELECT false
+                            FROM @.rescued AS rescued
+                            WHERE rescued.queue = polled.name
+                            LIMIT 1
+                        ),
+                        true
+                    )
             END AS is_empty,
             clock_timestamp() AS check_ended
-        FROM unnest(queues) WITH ORDINALITY q(name, index), @.queue_status(q.name, now_ms) s
+        FROM unnest(queues) WITH ORDINALITY AS polled(name, index),
+            @.queue_status(polled.name, now_ms) AS round_status
     LOOP
         i := status.index;
         IF batch_is_full THEN
@@ -164,6 +194,7 @@ BEGIN
             statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
             round_at := least(round_at, status.round_at);
         END IF;
+
         IF status.is_empty THEN
             scans := scans || ARRAY[status.epoch, greatest(
                 date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
@@ -199,22 +230,31 @@ BEGIN
     END LOOP;
 
     -- 4. A worker that has reserved jobs needs a valid lease.
-    IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
+    IF reserved_seqs <> '{}' AND caller.key IS NULL THEN
         INSERT INTO @.worker (key, id, lease_expires_at, lease, started_at)
-        VALUES (worker_key, worker_id, now_ms + lease_ms, lease_ms, now_ms);
-    ELSIF reserved_seqs <> '{}' AND worker.expired THEN
-        UPDATE @.worker w SET lease_expires_at = now_ms + lease_ms, lease = lease_ms
-        WHERE w.key = worker_key;
+        SELECT
+            worker_key AS key,
+            worker_id AS id,
+            now_ms + lease_ms AS lease_expires_at,
+            lease_ms AS lease,
+            now_ms AS started_at;
+    ELSIF reserved_seqs <> '{}' AND caller.expired THEN
+        UPDATE @.worker AS worker
+        SET
+            lease_expires_at = now_ms + lease_ms,
+            lease = lease_ms
+        WHERE worker.key = worker_key;
     END IF;
 
     -- 5. Update the worker's registration for notifications.
     IF deregister THEN
-        DELETE FROM @.listener l WHERE l.key = listener_key;
+        DELETE FROM @.listener AS listener WHERE listener.key = listener_key;
     ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
-        -- Set `busy` to whether this call has reserved jobs, writing only if the value changes.
         -- Pushes prefer to wake a worker that is not busy.
-        UPDATE @.listener l SET busy = NOT l.busy
-        WHERE l.key = listener_key AND l.busy <> (reserved_seqs <> '{}');
+        UPDATE @.listener AS listener
+        SET busy = (reserved_seqs <> '{}')
+        WHERE listener.key = listener_key
+            AND listener.busy <> (reserved_seqs <> '{}');
     END IF;
     IF wakeups <> '{}' THEN
         -- All idle workers receive a wakeup, but only one needs to fetch (wakeup.c). Tell the
@@ -222,24 +262,40 @@ BEGIN
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
         -- A full batch may leave work behind, for example 3 of 5 new jobs. Wake another worker for
         -- each queue that still has jobs, or that is not reported although its round is due.
-        PERFORM @.notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
-        WHERE batch_is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (
-            statuses[n * 3 - 2] < 0 -- the flags, which are the first of the queue's three fields
-            AND (SELECT s.round_at FROM @.queue_status(queues[n], now_ms) s) <= now_ms));
+        PERFORM @.notify_queue(queues[n], now_ms, now_ms)
+        FROM generate_subscripts(queues, 1) AS n
+        WHERE batch_is_full
+            AND (
+                @.has_ready(queues[n], NULL, NULL, NULL)
+                OR (
+                    -- The first of the queue's three values is -1 for "not reported".
+                    statuses[n * 3 - 2] < 0
+                    AND (
+                        SELECT round_status.round_at
+                        FROM @.queue_status(queues[n], now_ms) AS round_status
+                    ) <= now_ms
+                )
+            );
     END IF;
 
     -- 6. Return the summary and the jobs.
     summary := ARRAY[
         now_ms,
-        -- When maintenance next has work. `true` includes the expiry of other workers' leases.
-        @.next_due(true, worker_id, due_mark, now_ms),
+        -- When maintenance next has work. That includes the expiry of other workers' leases.
+        @.next_due(include_leases => true, except_worker => worker_id, due_mark => due_mark,
+            now_ms => now_ms),
         -- When the next round or delayed job is due, which ends an idle worker's sleep. A job with
         -- is_successor is left out, because it waits for a unique key.
-        least(round_at,
-            (SELECT d.due FROM @.delayed d WHERE NOT d.is_successor AND d.due > due_mark
-                ORDER BY d.due LIMIT 1)),
+        least(round_at, (
+            SELECT delayed.due
+            FROM @.delayed AS delayed
+            WHERE NOT delayed.is_successor
+                AND delayed.due > due_mark
+            ORDER BY delayed.due
+            LIMIT 1
+        )),
         -- A counter whose change tells the worker of a pause, restart or cancel request.
-        (SELECT c.version FROM @.control c),
+        (SELECT control.version FROM @.control AS control),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;
     RETURN NEXT;
@@ -250,21 +306,47 @@ BEGIN
     -- Reserving does not rewrite the job's row, so this delivery is added to `deliveries` and
     -- `fence` here.
     RETURN QUERY
-    SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
-        j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
-        j.snoozes, j.snoozed_since, j.snoozed_for, @.increment(j.fence), j.enqueued_at,
-        j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
-        j.admission, j.journaled, j.tracked, j.dedup_ms, j.has_attachments
-    FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
-        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
-        -- it stays one index lookup per row.
-        LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
-    ORDER BY u.ordinal;
+    SELECT
+        NULL::bigint[] AS summary,
+        taken.queue_index,
+        job.rank,
+        job.available_at,
+        job.seq,
+        job.id,
+        job.name,
+        job.version,
+        job.unique_key,
+        @.increment(job.deliveries) AS deliveries,
+        job.failures,
+        job.crashes,
+        job.releases,
+        job.stalls,
+        job.snoozes,
+        job.snoozed_since,
+        job.snoozed_for,
+        @.increment(job.fence) AS fence,
+        job.enqueued_at,
+        job.deadline_base,
+        job.suspensions,
+        job.rescued,
+        job.cancel,
+        job.header,
+        job.body,
+        job.group_name,
+        job.admission,
+        job.journaled,
+        job.tracked,
+        job.dedup_ms,
+        job.has_attachments
+    FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY AS taken(seq, queue_index, ordinal),
+        LATERAL (SELECT * FROM @.job AS job WHERE job.seq = taken.seq OFFSET 0) AS job
+    ORDER BY taken.ordinal;
     GET DIAGNOSTICS returned_count = ROW_COUNT;
     IF returned_count < cardinality(reserved_seqs) THEN
         -- Jobs were deleted manually. Drop their entries and make the workers fetch again.
-        DELETE FROM @.reserved r WHERE r.seq = ANY (reserved_seqs)
-            AND NOT EXISTS (SELECT FROM @.job j WHERE j.seq = r.seq OFFSET 0);
-        PERFORM @.notify({NOTIFY_READY} || q) FROM unnest(queues) q;
+        DELETE FROM @.reserved AS reservation
+        WHERE reservation.seq = ANY (reserved_seqs)
+            AND NOT EXISTS (SELECT FROM @.job AS job WHERE job.seq = reservation.seq OFFSET 0);
+        PERFORM @.notify({NOTIFY_READY} || queue_name) FROM unnest(queues) AS queue_name;
     END IF;
 END $$;

@@ -15,18 +15,19 @@
 CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN (SELECT j.seq FROM @.job j
-        WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
+    RETURN (
+        SELECT job.seq
+        FROM @.job AS job
+        WHERE job.id = job_id
+            AND (queue_name IS NULL OR job.queue = queue_name)
+    );
 END $$;
 
 -- Returns one row for each sort key (ranks[i], times[i], seqs[i]). The row ends with that key,
--- which the caller sorts by and uses as the next cursor.
+-- which the caller sorts by and uses as the next cursor. ../schema.sql describes the job's columns.
 --
 -- keys_only omits the payload, error, history and result. omits_large omits a body, and a done
 -- job's result, of more than LARGE_BYTES.
---
--- In the query, k is the sort key, j the job, d its details and r its reservation, if any. w is the
--- reserving worker, and is NULL once that worker's lease has expired.
 CREATE OR REPLACE FUNCTION @.job_info(
     seqs bigint[], ranks int[], times bigint[], keys_only boolean, omits_large boolean,
     now_ms bigint
@@ -43,43 +44,98 @@ CREATE OR REPLACE FUNCTION @.job_info(
     omitted_bytes int, key_rank int, key_time bigint, key_seq bigint
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT j.queue,
-        -- state: a job without a live worker is ready, delayed, blocked, done or dead.
-        CASE WHEN w.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END,
-        j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
+    RETURN QUERY
+    SELECT
+        j.queue,
+        -- A job without a live worker is ready, delayed, blocked, done or dead.
+        CASE WHEN live_worker.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END AS state,
+        j.rank,
+        j.available_at,
+        j.id,
+        j.name,
+        j.version,
+        j.unique_key,
         -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
         -- current reservation, so it is added here.
-        CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
-        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
-        CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
-        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
-        j.died_at, j.reason, j.rescued,
-        -- reserved_by, reserved_until, cancel
-        w.id, w.lease_expires_at, j.cancel,
-        CASE WHEN NOT keys_only THEN j.header END,
-        CASE WHEN NOT (keys_only OR omits_large AND length(j.body) > {LARGE_BYTES}) THEN j.body END,
-        d.error, d.history,
-        CASE WHEN NOT (omits_large AND j.state = {DONE} AND length(d.result) > {LARGE_BYTES})
-            THEN d.result END,
-        j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
-        -- unique_role: the job owns its key, waits for it (a successor), or has released it (NULL).
-        CASE WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
+        CASE
+            WHEN reservation.worker IS NULL THEN j.deliveries
+            ELSE @.increment(j.deliveries)
+        END AS deliveries,
+        j.failures,
+        j.crashes,
+        j.releases,
+        j.stalls,
+        j.snoozes,
+        j.snoozed_since,
+        j.snoozed_for,
+        CASE WHEN reservation.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END AS fence,
+        j.enqueued_at,
+        coalesce(j.deadline_base, j.enqueued_at) AS deadline_base,
+        j.suspensions,
+        j.died_at,
+        j.reason,
+        j.rescued,
+        live_worker.id AS reserved_by,
+        live_worker.lease_expires_at AS reserved_until,
+        j.cancel,
+        CASE WHEN NOT keys_only THEN j.header END AS header,
+        CASE
+            WHEN keys_only THEN NULL
+            WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN NULL
+            ELSE j.body
+        END AS body,
+        detail.error,
+        detail.history,
+        CASE
+            WHEN NOT (omits_large AND j.state = {DONE} AND length(detail.result) > {LARGE_BYTES})
+                THEN detail.result
+        END AS result,
+        j.keep_until,
+        j.group_name,
+        j.admission,
+        j.journaled,
+        j.tracked,
+        j.dedup_ms,
+        -- The job owns its key, waits for it (a successor), or has released it (NULL).
+        CASE
+            WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
-            WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR} END,
-        -- goes_first: a blocked job was put ahead of the others, so its sort key is negative.
-        k.rank < 0, j.has_attachments, j.awaited, j.seq,
-        -- omitted_bytes
-        CASE WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body) END,
-        k.rank, k.time, k.seq
-    FROM unnest(seqs, ranks, times) k(seq, rank, time)
-    -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
-    -- stays one index lookup per row. abs() undoes the negation in the sort key of a dead job.
-    CROSS JOIN LATERAL (SELECT * FROM @.job x WHERE x.seq = abs(k.seq) OFFSET 0) j
+            WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR}
+        END AS unique_role,
+        -- A blocked job was put ahead of the others, so its sort key is negative.
+        sort_key.rank < 0 AS goes_first,
+        j.has_attachments,
+        j.awaited,
+        j.seq AS job_seq,
+        CASE
+            WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body)
+        END AS omitted_bytes,
+        sort_key.rank AS key_rank,
+        sort_key.time AS key_time,
+        sort_key.seq AS key_seq
+    FROM unnest(seqs, ranks, times) AS sort_key(seq, rank, time)
+    -- abs() undoes the negation in the sort key of a dead job.
+    CROSS JOIN LATERAL (SELECT * FROM @.job AS job WHERE job.seq = abs(sort_key.seq) OFFSET 0) AS j
     LEFT JOIN LATERAL (
-        SELECT * FROM @.job_detail x WHERE x.seq = j.seq AND NOT keys_only OFFSET 0) d ON true
+        SELECT *
+        FROM @.job_detail AS detail
+        WHERE detail.seq = j.seq
+            AND NOT keys_only
+        OFFSET 0
+    ) AS detail ON true
     LEFT JOIN LATERAL (
-        SELECT * FROM @.reserved x WHERE x.seq = j.seq AND j.state = {LIVE} OFFSET 0) r ON true
+        SELECT *
+        FROM @.reserved AS reservation
+        WHERE reservation.seq = j.seq
+            AND j.state = {LIVE}
+        OFFSET 0
+    ) AS reservation ON true
+    -- The worker that has reserved the job, unless its lease has expired.
     LEFT JOIN LATERAL (
-        SELECT * FROM @.worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
-    ) w ON true;
+        SELECT *
+        FROM @.worker AS worker
+        WHERE worker.key = reservation.worker
+            AND worker.lease_expires_at > now_ms
+        OFFSET 0
+    ) AS live_worker ON true;
 END $$;

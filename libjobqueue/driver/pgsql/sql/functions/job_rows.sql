@@ -17,10 +17,16 @@ LANGUAGE plpgsql AS $$
 BEGIN
     RETURN ARRAY(
         SELECT (
-            SELECT j.seq FROM @.job j
-            WHERE j.id = u.id AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = j.seq OFFSET 0)
-            FOR UPDATE)
-        FROM unnest(ids) u(id));
+            SELECT job.seq
+            FROM @.job AS job
+            WHERE job.id = given.id
+                AND NOT EXISTS (
+                    SELECT FROM @.reserved AS reservation WHERE reservation.seq = job.seq OFFSET 0
+                )
+            FOR UPDATE
+        )
+        FROM unnest(ids) AS given(id)
+    );
 END $$;
 
 -- Returns whether a job of the queue owns the unique key, or NULL if the key is NULL.
@@ -28,36 +34,39 @@ CREATE OR REPLACE FUNCTION @.key_has_owner(queue_name text, key bytea) RETURNS b
 LANGUAGE plpgsql STABLE STRICT AS $$
 BEGIN
     RETURN EXISTS (
-        SELECT FROM @.job j
-        WHERE j.queue = queue_name AND j.unique_key = key
-            AND j.state = {LIVE} AND j.predecessor IS NULL);
+        SELECT FROM @.job AS job
+        WHERE job.queue = queue_name
+            AND job.unique_key = key
+            AND job.state = {LIVE}
+            -- Otherwise the job still waits for the key, or has given it up.
+            AND job.predecessor IS NULL
+    );
 END $$;
 
 -- Appends a history entry to each job and stores its error and result. A NULL changes nothing.
--- Only the last HISTORY_MAX history entries are kept. No job may occur twice.
--- The caller sets job.has_detail.
+-- No job may occur twice. The caller sets job.has_detail.
 CREATE OR REPLACE FUNCTION @.append_history(
     seqs bigint[], entries bytea[], errors bytea[] DEFAULT NULL, results bytea[] DEFAULT NULL
 ) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO @.job_detail AS d (seq, error, history, result)
-    SELECT u.seq, u.error, array_remove(ARRAY[u.entry], NULL), u.result
-    FROM (SELECT unnest(seqs) AS seq, unnest(entries) AS entry, unnest(errors) AS error,
-        unnest(results) AS result) u
-    WHERE num_nonnulls(u.entry, u.error, u.result) > 0
-    ON CONFLICT (seq) DO UPDATE SET
-        error = coalesce(excluded.error, d.error),
-        result = coalesce(excluded.result, d.result),
-        history = (d.history || excluded.history)[greatest(
-            1, cardinality(d.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1):];
-END $$;
-
--- Deletes the named values that are stored with a job. Call this after the statement that locked or
--- deleted the job, so that it sees attachments that were committed while that statement waited.
-CREATE OR REPLACE FUNCTION @.delete_attachments(queue_name text, job_seq bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    DELETE FROM @.attachment a WHERE a.queue = queue_name AND a.seq = job_seq;
+    INSERT INTO @.job_detail AS stored (seq, error, history, result)
+    SELECT given.seq, given.error, array_remove(ARRAY[given.entry], NULL) AS history, given.result
+    FROM (
+        SELECT
+            unnest(seqs) AS seq,
+            unnest(entries) AS entry,
+            unnest(errors) AS error,
+            unnest(results) AS result
+    ) AS given
+    WHERE num_nonnulls(given.entry, given.error, given.result) > 0
+    ON CONFLICT (seq) DO UPDATE
+    SET
+        error = coalesce(excluded.error, stored.error),
+        result = coalesce(excluded.result, stored.result),
+        -- The slice [n:] keeps the last HISTORY_MAX entries.
+        history = (stored.history || excluded.history)[greatest(
+            1, cardinality(stored.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1
+        ):];
 END $$;
 
 -- Deletes jobs that the caller has removed from the tables of their states, such as `ready`. If
@@ -66,23 +75,38 @@ CREATE OR REPLACE FUNCTION @.delete_jobs(seqs bigint[], now_ms bigint) RETURNS v
 LANGUAGE plpgsql AS $$
 DECLARE
     successors bigint[];
-    job record;
+    deleted_job record;
 BEGIN
-    FOR job IN
+    FOR deleted_job IN
         WITH deleted AS (
-            DELETE FROM @.job j WHERE j.seq = ANY (seqs)
-            RETURNING j.queue, j.seq, j.successor, j.has_attachments)
-        SELECT * FROM deleted d WHERE d.successor IS NOT NULL OR d.has_attachments
+            DELETE FROM @.job AS job
+            WHERE job.seq = ANY (seqs)
+            RETURNING job.queue, job.seq, job.successor, job.has_attachments
+        )
+        SELECT *
+        FROM deleted
+        WHERE deleted.successor IS NOT NULL
+            OR deleted.has_attachments
     LOOP
-        IF job.successor IS NOT NULL THEN
-            successors := successors || job.successor;
+        IF deleted_job.successor IS NOT NULL THEN
+            successors := successors || deleted_job.successor;
         END IF;
-        IF job.has_attachments THEN
-            PERFORM @.delete_attachments(job.queue, job.seq);
+        IF deleted_job.has_attachments THEN
+            PERFORM @.delete_attachments(deleted_job.queue, deleted_job.seq);
         END IF;
     END LOOP;
-    DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
+    DELETE FROM @.job_detail AS detail WHERE detail.seq = ANY (seqs);
     IF successors IS NOT NULL THEN
         PERFORM @.promote_successors(seqs, successors, now_ms);
     END IF;
+END $$;
+
+-- Deletes the named values that are stored with a job. Call this after the statement that locked or
+-- deleted the job, so that it sees attachments that were committed while that statement waited.
+CREATE OR REPLACE FUNCTION @.delete_attachments(queue_name text, job_seq bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM @.attachment AS attachment
+    WHERE attachment.queue = queue_name
+        AND attachment.seq = job_seq;
 END $$;

@@ -24,28 +24,31 @@
 CREATE OR REPLACE FUNCTION @.scan_journal(
     queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint
 ) RETURNS SETOF @.journal LANGUAGE sql STABLE AS $$
-    (SELECT e.* FROM @.journal e
-        WHERE e.queue = queue_name AND e.is_arrival = arrivals AND e.txid >= floor_txid
-        ORDER BY e.txid LIMIT max_rows)
+    (
+        SELECT entry.*
+        FROM @.journal AS entry
+        WHERE entry.queue = queue_name
+            AND entry.is_arrival = arrivals
+            AND entry.txid >= floor_txid
+        ORDER BY entry.txid
+        LIMIT max_rows
+    )
     UNION ALL
-    SELECT e.* FROM unnest(pending_txids) pending(txid), LATERAL (
-        SELECT * FROM @.journal x
-        WHERE x.queue = queue_name AND x.is_arrival = arrivals AND x.txid = pending.txid
-        LIMIT max_rows) e
+    SELECT entry.*
+    FROM unnest(pending_txids) AS pending(txid),
+        LATERAL (
+            SELECT *
+            FROM @.journal AS journal
+            WHERE journal.queue = queue_name
+                AND journal.is_arrival = arrivals
+                AND journal.txid = pending.txid
+            LIMIT max_rows
+        ) AS entry
 $$;
 
 -- Returns up to max_rows entries for a round. If `arrivals` is true, these are the arrivals of the
 -- groups after after_group, sorted by group. Otherwise they are the oldest entries of other kinds.
 -- The function is STABLE so that its queries share a snapshot.
---
--- It first counts the unprocessed entries, up to about max_sorted:
--- - Usually there are fewer. They are all read with scan_journal, and sorted.
--- - Otherwise sorting would be slow, so they are read from an index that has the requested order.
---   `enable_sort = off` makes the planner choose that index. The index also has txid, so
---   `txid >= first_txid` skips older, deleted entries without visiting the table.
---
--- is_arrival and `kind = JOURNAL_ARRIVAL` mean the same, but select different indexes. A query with
--- is_arrival uses the index by txid, and one with `kind` uses an index in the order of processing.
 CREATE OR REPLACE FUNCTION @.read_journal(
     state @.coordinator, arrivals boolean, after_group bytea, max_rows bigint
 ) RETURNS SETOF @.journal LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
@@ -54,24 +57,45 @@ DECLARE
     total bigint;
     first_txid bigint;
 BEGIN
-    SELECT count(*), min(e.txid) INTO total, first_txid
-    FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, max_sorted) e;
+    SELECT count(*) AS total, min(entry.txid) AS first_txid
+    INTO total, first_txid
+    FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, max_sorted)
+        AS entry;
+
     IF total = 0 THEN
         RETURN;
     ELSIF total < max_sorted THEN
-        RETURN QUERY SELECT e.*
-        FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, total) e
-        WHERE NOT arrivals OR e.group_name > after_group
-        ORDER BY CASE WHEN arrivals THEN e.group_name END, e.seq LIMIT max_rows;
+        -- The usual case: there are few entries, so read all of them and sort them.
+        RETURN QUERY
+        SELECT entry.*
+        FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, total)
+            AS entry
+        WHERE NOT arrivals
+            OR entry.group_name > after_group
+        ORDER BY CASE WHEN arrivals THEN entry.group_name END, entry.seq
+        LIMIT max_rows;
     ELSIF arrivals THEN
-        RETURN QUERY SELECT e.* FROM @.journal e
-        WHERE e.queue = state.queue AND e.kind = {JOURNAL_ARRIVAL} AND e.txid >= first_txid
-            AND e.group_name > after_group
-        ORDER BY e.group_name, e.seq LIMIT max_rows;
+        -- There are too many to sort, so this query and the next read an index that has the right
+        -- order. Testing `kind` instead of is_arrival, and `enable_sort = off`, select that index.
+        -- The test of txid skips older, deleted entries without visiting the table.
+        RETURN QUERY
+        SELECT entry.*
+        FROM @.journal AS entry
+        WHERE entry.queue = state.queue
+            AND entry.kind = {JOURNAL_ARRIVAL}
+            AND entry.txid >= first_txid
+            AND entry.group_name > after_group
+        ORDER BY entry.group_name, entry.seq
+        LIMIT max_rows;
     ELSE
-        RETURN QUERY SELECT e.* FROM @.journal e
-        WHERE e.queue = state.queue AND e.kind <> {JOURNAL_ARRIVAL} AND e.txid >= first_txid
-        ORDER BY e.seq LIMIT max_rows;
+        RETURN QUERY
+        SELECT entry.*
+        FROM @.journal AS entry
+        WHERE entry.queue = state.queue
+            AND entry.kind <> {JOURNAL_ARRIVAL}
+            AND entry.txid >= first_txid
+        ORDER BY entry.seq
+        LIMIT max_rows;
     END IF;
 END $$;
 
@@ -85,19 +109,34 @@ DECLARE
     own_txid bigint := txid_current();
 BEGIN
     -- The floor rises to the first transaction that still has entries or is newer than the
-    -- snapshot. Those below it become pending if they have entries or are running.
+    -- snapshot. Those below it become pending if they have entries or are running. For example, the
+    -- floor 900 rises to 920, and only 910 is then pending:
+    --
+    --   850  was pending; has committed, and its entries are processed
+    --   910  is still running
+    --   920  has committed, and has an unprocessed entry
     WITH unfinished(txid) AS MATERIALIZED (
-        SELECT e.txid FROM (VALUES (false), (true)) v(arrivals),
-            @.scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
+        SELECT entry.txid
+        FROM (VALUES (false), (true)) AS part(arrivals),
+            @.scan_journal(
+                state.queue, part.arrivals, state.floor_txid, state.pending_txids, max_rows => 1
+            ) AS entry
     ), new_floor(txid) AS MATERIALIZED (
-        SELECT least(own_txid, txid_snapshot_xmax(txid_current_snapshot()), min(u.txid))
-        FROM unfinished u WHERE u.txid >= state.floor_txid
+        SELECT least(own_txid, txid_snapshot_xmax(txid_current_snapshot()), min(unfinished.txid))
+        FROM unfinished
+        WHERE unfinished.txid >= state.floor_txid
     )
-    SELECT f.txid, ARRAY(
-        SELECT p.txid
-        FROM (TABLE unfinished UNION SELECT txid_snapshot_xip(txid_current_snapshot())) p
-        WHERE p.txid < f.txid)
-    INTO state.floor_txid, state.pending_txids FROM new_floor f;
+    SELECT
+        new_floor.txid AS floor_txid,
+        ARRAY(
+            SELECT candidate.txid
+            FROM (
+                SELECT * FROM unfinished UNION SELECT txid_snapshot_xip(txid_current_snapshot())
+            ) AS candidate
+            WHERE candidate.txid < new_floor.txid
+        ) AS pending_txids
+    INTO state.floor_txid, state.pending_txids
+    FROM new_floor;
 END $$;
 
 -- Returns the queues in which an application's own transaction has left a push or signal, for a
@@ -105,6 +144,9 @@ END $$;
 CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT DISTINCT e.queue FROM @.journal e
-    WHERE e.kind = {JOURNAL_MESSAGE} AND e.id IS NOT NULL;
+    RETURN QUERY
+    SELECT DISTINCT journal.queue
+    FROM @.journal AS journal
+    WHERE journal.kind = {JOURNAL_MESSAGE}
+        AND journal.id IS NOT NULL;
 END $$;

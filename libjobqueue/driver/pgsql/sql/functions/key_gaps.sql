@@ -19,22 +19,6 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the end of the gap that starts at this key, or the key itself if there is no such gap.
-CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
-$$;
-
--- Returns the first key of a range, or NULL if it has none.
-CREATE OR REPLACE FUNCTION @.first_key(state @.coordinator, range_start bytea, range_end bytea)
-RETURNS bytea LANGUAGE plpgsql AS $$
-BEGIN
-    range_start := @.skip_key_gap(state, range_start);
-    RETURN (SELECT k.key FROM @.kv k
-        WHERE k.queue = state.queue AND k.key >= range_start AND k.key < range_end
-        ORDER BY k.key LIMIT 1);
-END $$;
-
 -- Returns the state with a gap at the start of each range whose first key was slow to find.
 CREATE OR REPLACE FUNCTION @.find_key_gaps(
     INOUT state @.coordinator, range_starts bytea[], range_ends bytea[]
@@ -43,27 +27,52 @@ DECLARE
     max_gaps CONSTANT int := 8;
     started timestamptz;
     gap_end bytea;
-    gap int;
+    slot int;
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
         -- This search only measures the time.
         PERFORM @.first_key(state, range_starts[i], range_ends[i]);
+        CONTINUE WHEN NOT @.were_scans_slow(started, scan_count => 1);
+
         -- A producer may commit a key just after that search, so the search is repeated under the
         -- advisory lock. Only under READ COMMITTED would the second search see that key.
-        CONTINUE WHEN NOT @.were_scans_slow(started, 1)
-            OR current_setting('transaction_isolation') <> 'read committed';
+        CONTINUE WHEN current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
         gap_end := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
 
         -- Replace the range's gap or append one. If the list is full, replace the last gap.
-        gap := coalesce(array_position(state.gap_starts, range_starts[i]),
-            least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
-        state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
-            || state.gap_starts[gap + 1:];
-        state.gap_ends := state.gap_ends[:gap - 1] || gap_end || state.gap_ends[gap + 1:];
+        slot := array_position(state.gap_starts, range_starts[i]);
+        IF slot IS NULL THEN
+            slot := least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps);
+        END IF;
+        state.gap_starts := state.gap_starts[:slot - 1] || range_starts[i]
+            || state.gap_starts[slot + 1:];
+        state.gap_ends := state.gap_ends[:slot - 1] || gap_end || state.gap_ends[slot + 1:];
     END LOOP;
 END $$;
+
+-- Returns the first key of a range, or NULL if it has none.
+CREATE OR REPLACE FUNCTION @.first_key(state @.coordinator, range_start bytea, range_end bytea)
+RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+    range_start := @.skip_key_gap(state, range_start);
+    RETURN (
+        SELECT kv.key
+        FROM @.kv AS kv
+        WHERE kv.queue = state.queue
+            AND kv.key >= range_start
+            AND kv.key < range_end
+        ORDER BY kv.key
+        LIMIT 1
+    );
+END $$;
+
+-- Returns the end of the gap that starts at this key, or the key itself if there is no such gap.
+CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
+$$;
 
 -- Returns the new state.gap_ends for a write of these keys: each gap now ends at the first key that
 -- is written inside it. A NULL value deletes its key, which affects no gap.
@@ -71,10 +80,19 @@ CREATE OR REPLACE FUNCTION @.shrink_key_gaps(state @.coordinator, keys bytea[], 
 RETURNS bytea[] LANGUAGE plpgsql AS $$
 BEGIN
     RETURN ARRAY(
-        SELECT least(g.gap_end, (
-            SELECT u.key FROM unnest(keys, new_values) u(key, value)
-            WHERE u.value IS NOT NULL AND u.key >= g.gap_start ORDER BY u.key LIMIT 1))
-        FROM unnest(state.gap_starts, state.gap_ends) g(gap_start, gap_end));
+        SELECT least(
+            gap.gap_end,
+            (
+                SELECT written.key
+                FROM unnest(keys, new_values) AS written(key, value)
+                WHERE written.value IS NOT NULL
+                    AND written.key >= gap.gap_start
+                ORDER BY written.key
+                LIMIT 1
+            )
+        )
+        FROM unnest(state.gap_starts, state.gap_ends) AS gap(gap_start, gap_end)
+    );
 END $$;
 
 -- Returns whether one of the keys may lie in a gap, so that their writer must take the queue's lock
@@ -84,8 +102,13 @@ CREATE OR REPLACE FUNCTION @.has_key_in_gap(queue_name text, keys bytea[]) RETUR
 LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM pg_advisory_xact_lock_shared(hashtextextended('@.kv ' || queue_name, 0));
-    RETURN current_setting('transaction_isolation') <> 'read committed' OR EXISTS (
-        SELECT FROM @.get_coordinator(queue_name) c,
-            unnest(c.gap_starts, c.gap_ends) g(gap_start, gap_end), unnest(keys) k
-        WHERE k >= g.gap_start AND k < g.gap_end);
+    RETURN current_setting('transaction_isolation') <> 'read committed'
+        OR EXISTS (
+            SELECT
+            FROM @.get_coordinator(queue_name) AS state,
+                unnest(state.gap_starts, state.gap_ends) AS gap(gap_start, gap_end),
+                unnest(keys) AS new_key
+            WHERE new_key >= gap.gap_start
+                AND new_key < gap.gap_end
+        );
 END $$;

@@ -20,12 +20,13 @@
 -- own_claim of 0, to add keys, messages and jobs.
 --
 -- Returns the rows of push_items() about the pushed jobs, and then a row with only `summary`. After
--- success, that is [0, the time, three fields of queue_status()]. Otherwise nothing has changed,
--- and it is [the code from check_commit(), the time].
+-- success, that is [0, the time, flags, due_at, claimed_until], as in queue_status(). Otherwise
+-- nothing has changed, and it is [the code from check_commit(), the time].
 CREATE OR REPLACE FUNCTION @.kv_commit(
     -- new_wake_at is when the next round is due, or 0 for never. new_flags (JOBQ_QUEUE_*) tell
     -- workers, for example, that the queue has a limit.
     queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint,
+    -- The keys to write. A NULL value deletes its key.
     keys bytea[], new_values bytea[],
     -- The journal entries to delete, and the messages to append for a later round.
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[],
@@ -41,7 +42,7 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
     -- Raise lock_not_available if a row that step 1 or 2 needs stays locked.
     no_wait boolean DEFAULT false,
-    -- The arguments of move_jobs() in lanes.sql. It sets jobs aside, such as those with a paused
+    -- The arguments of move_jobs(), which sets jobs aside, such as those with a paused
     -- name, so that they do not hold up the rest of their group.
     move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
     move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
@@ -53,6 +54,7 @@ DECLARE
     recount_delay_ms CONSTANT int := 250;
     -- A commit without a claim usually needs no lock, so that producers do not wait for rounds.
     needs_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
+    -- The queue's row of `coordinator`. Its fields stay NULL without needs_lock.
     state @.coordinator;
     old_wake_at bigint;
     rejection int;
@@ -93,9 +95,12 @@ BEGIN
     PERFORM @.write_keys_and_journal(
         queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
     IF ids <> '{}' THEN
-        RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
-        FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
-            bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
+        RETURN QUERY
+        SELECT pushed.result, pushed.owner_id, pushed.item, NULL::bigint[] AS summary
+        FROM @.push_items(
+            ids, queues, names, versions, ranks, delays, times, unique_keys, headers, bodies,
+            max_waits, group_names, push_flags, dedups_ms, check_keys_first => true
+        ) AS pushed;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
 
@@ -119,8 +124,12 @@ BEGIN
     -- 4. Release the claim.
     IF own_claim <> 0 THEN
         state := @.release_claim(state, new_wake_at, new_flags,
-            wrote_nothing => keys = '{}' AND entry_seqs = '{}' AND messages = '{}' AND ids = '{}'
-                AND move_seqs IS NULL AND admit_groups = '{}');
+            wrote_nothing => keys = '{}'
+                AND entry_seqs = '{}'
+                AND messages = '{}'
+                AND ids = '{}'
+                AND move_seqs IS NULL
+                AND admit_groups = '{}');
     END IF;
     IF needs_lock THEN
         PERFORM @.save_coordinator(state);
@@ -129,9 +138,11 @@ BEGIN
     -- 5. Wake a worker for each admitted job, and one more if a round is due sooner than before.
     now_ms := @.now_ms();
     SELECT * INTO status FROM @.queue_status(queue_name, now_ms);
-    IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
-        -- The timer is set, and was either unset (0) or later before.
-        OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
+    IF status.round_at <= now_ms
+        OR messages <> '{}'
+        OR state.recount_at IS NOT NULL
+        -- The timer is set, and was either unset or later before.
+        OR (state.wake_at > 0 AND (old_wake_at <= 0 OR old_wake_at > state.wake_at))
     THEN
         workers_to_wake := workers_to_wake + 1;
     END IF;
@@ -158,8 +169,11 @@ BEGIN
         -- Lock the key and compare its value, because an application's transaction can write it
         -- despite the claim. Unlike SELECT FOR UPDATE, this upsert also waits for a row whose
         -- insertion is not committed yet.
-        INSERT INTO @.kv AS k (queue, key, value) VALUES (queue_name, expected_key, expected_value)
-        ON CONFLICT (queue, key) DO UPDATE SET value = k.value WHERE k.value = expected_value;
+        INSERT INTO @.kv AS kv (queue, key, value)
+        VALUES (queue_name, expected_key, expected_value)
+        ON CONFLICT (queue, key) DO UPDATE
+        SET value = kv.value
+        WHERE kv.value = expected_value;
         IF NOT FOUND THEN
             RETURN {COMMIT_CLAIM_LOST};
         END IF;
@@ -178,24 +192,46 @@ CREATE OR REPLACE FUNCTION @.write_keys_and_journal(
 BEGIN
     IF keys <> '{}' THEN
         WITH deleted AS (
-            DELETE FROM @.kv k WHERE k.ctid = ANY (ARRAY(
-                SELECT (SELECT x.ctid FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key)
-                FROM unnest(keys, new_values) u(key, value) WHERE u.value IS NULL)))
+            DELETE FROM @.kv AS kv
+            WHERE kv.ctid = ANY (ARRAY(
+                SELECT (
+                    SELECT candidate.ctid
+                    FROM @.kv AS candidate
+                    WHERE candidate.queue = queue_name
+                        AND candidate.key = given.key
+                )
+                FROM unnest(keys, new_values) AS given(key, value)
+                WHERE given.value IS NULL
+            ))
+        )
         INSERT INTO @.kv (queue, key, value)
-        SELECT queue_name, u.key, u.value FROM unnest(keys, new_values) u(key, value)
-        WHERE u.value IS NOT NULL
-        ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value;
+        SELECT queue_name AS queue, given.key, given.value
+        FROM unnest(keys, new_values) AS given(key, value)
+        WHERE given.value IS NOT NULL
+        ON CONFLICT (queue, key) DO UPDATE
+        SET value = excluded.value;
     END IF;
     IF entry_seqs <> '{}' THEN
-        DELETE FROM @.journal e WHERE e.ctid = ANY (ARRAY(
-            SELECT (SELECT x.ctid FROM @.journal x
-                WHERE x.queue = queue_name AND x.is_arrival = (u.kind = {JOURNAL_ARRIVAL})
-                    AND x.txid = u.txid AND x.seq = u.seq)
-            FROM unnest(entry_kinds, entry_txids, entry_seqs) u(kind, txid, seq)));
+        DELETE FROM @.journal AS journal
+        WHERE journal.ctid = ANY (ARRAY(
+            SELECT (
+                SELECT candidate.ctid
+                FROM @.journal AS candidate
+                WHERE candidate.queue = queue_name
+                    AND candidate.is_arrival = (given.kind = {JOURNAL_ARRIVAL})
+                    AND candidate.txid = given.txid
+                    AND candidate.seq = given.seq
+            )
+            FROM unnest(entry_kinds, entry_txids, entry_seqs) AS given(kind, txid, seq)
+        ));
     END IF;
     IF messages <> '{}' THEN
         INSERT INTO @.journal (queue, kind, data)
-        SELECT queue_name, {JOURNAL_MESSAGE}, m FROM unnest(messages) m;
+        SELECT
+            queue_name AS queue,
+            {JOURNAL_MESSAGE} AS kind,
+            message AS data
+        FROM unnest(messages) AS message;
     END IF;
 END $$;
 
@@ -207,7 +243,9 @@ BEGIN
     -- A commit that only releases the claim need not wait for the disk, unless there are
     -- synchronous standbys. The client may be retrying after a lost reply, and have found its
     -- change already made. It must not report success before the standbys have that change.
-    IF wrote_nothing AND (new_wake_at, new_flags) = (state.wake_at, state.flags)
+    IF wrote_nothing
+        AND new_wake_at = state.wake_at
+        AND new_flags = state.flags
         AND current_setting('synchronous_standby_names') = ''
     THEN
         SET LOCAL synchronous_commit = off;

@@ -49,40 +49,82 @@ BEGIN
         RETURN;
     END IF;
 
-    RETURN QUERY SELECT {KV_KEY}, ARRAY[u.ordinal], NULL::bytea, k.value, NULL::text, NULL::bytea
-    FROM unnest(keys) WITH ORDINALITY u(key, ordinal),
-        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
-        -- it stays one index lookup per row.
-        LATERAL (SELECT * FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
+    -- Read the single keys.
+    RETURN QUERY
+    SELECT
+        {KV_KEY} AS part,
+        ARRAY[wanted.ordinal] AS numbers,
+        NULL::bytea AS name,
+        stored.value AS data,
+        NULL::text AS id,
+        NULL::bytea AS header
+    FROM unnest(keys) WITH ORDINALITY AS wanted(key, ordinal),
+        LATERAL (
+            SELECT *
+            FROM @.kv AS kv
+            WHERE kv.queue = queue_name
+                AND kv.key = wanted.key
+            OFFSET 0
+        ) AS stored;
 
     -- Read each range up to its limit and max_bytes, and one key more. A key that does not fit is
-    -- returned as NULL, which tells the caller that the range continues.
+    -- returned as NULL, which tells the caller that the range continues. With the keys a, b, c, d
+    -- and a limit of 2, the rows are a, b and NULL.
     FOR i IN 1 .. cardinality(range_limits) LOOP
         first_key := @.skip_key_gap(state, range_starts[i]);
-        RETURN QUERY SELECT {KV_RANGE}, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
-            CASE WHEN r.fits THEN r.value END, NULL::text, NULL::bytea
+        RETURN QUERY
+        SELECT
+            {KV_RANGE} AS part,
+            ARRAY[i::bigint] AS numbers,
+            CASE WHEN in_range.fits THEN in_range.key END AS name,
+            CASE WHEN in_range.fits THEN in_range.value END AS data,
+            NULL::text AS id,
+            NULL::bytea AS header
         FROM (
-            SELECT k.key, k.value, row_number() OVER w <= range_limits[i]
-                AND sum(k.size) OVER w - k.size < greatest(max_bytes, 1) AS fits
+            SELECT
+                stored.key,
+                stored.value,
+                row_number() OVER so_far <= range_limits[i]
+                    -- The bytes before this key. The first key fits whatever its size.
+                    AND sum(stored.size) OVER so_far - stored.size < greatest(max_bytes, 1) AS fits
             FROM (
-                SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM @.kv x
-                WHERE x.queue = queue_name AND x.key >= first_key AND x.key < range_ends[i]
-                ORDER BY x.key LIMIT range_limits[i] + 1) k
-            WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
+                SELECT kv.key, kv.value, length(kv.key) + length(kv.value) AS size
+                FROM @.kv AS kv
+                WHERE kv.queue = queue_name
+                    AND kv.key >= first_key
+                    AND kv.key < range_ends[i]
+                ORDER BY kv.key
+                LIMIT range_limits[i] + 1
+            ) AS stored
+            WINDOW so_far AS (ORDER BY stored.key ROWS UNBOUNDED PRECEDING)
+        ) AS in_range;
     END LOOP;
 
     -- Read the journal twice, each time up to max_bytes: first the events other than arrivals, and
     -- then the arrivals. These are paged by group, from after the group arrivals_after. One
     -- customer's million new jobs thus delay neither the other events nor other customers.
-    RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
-        ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
-            e.job_count, e.mark],
-        e.group_name, e.data, e.id, e.header
-    FROM (VALUES (false, max_entries), (true, max_arrivals)) v(arrivals, max_rows), LATERAL (
-        SELECT x.*, sum(coalesce(length(x.header), 0) + coalesce(length(x.data), 0))
-            OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
-        FROM @.read_journal(state, v.arrivals, coalesce(arrivals_after, ''), v.max_rows) x) e
-    WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
+    RETURN QUERY
+    SELECT
+        CASE WHEN pass.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END AS part,
+        ARRAY[
+            entry.txid, entry.seq, entry.kind, entry.old_admission, entry.new_admission,
+            entry.event, entry.reason, entry.job_count, entry.mark
+        ] AS numbers,
+        entry.group_name AS name,
+        entry.data,
+        entry.id,
+        entry.header
+    FROM (VALUES (false, max_entries), (true, max_arrivals)) AS pass(arrivals, max_rows),
+        LATERAL (
+            SELECT
+                entry.*,
+                sum(coalesce(length(entry.header), 0) + coalesce(length(entry.data), 0))
+                    OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+            FROM @.read_journal(state, pass.arrivals, coalesce(arrivals_after, ''), pass.max_rows)
+                AS entry
+        ) AS entry
+    WHERE pass.max_rows > 0
+        AND coalesce(entry.bytes_before, 0) < greatest(max_bytes, 1);
 END $$;
 
 -- Takes the claim for claim_ms, unless another one is still valid and by_force is false.
@@ -103,7 +145,9 @@ BEGIN
     SET LOCAL synchronous_commit = off;
     -- Write new arrivals for the jobs that an earlier round skipped because they were locked.
     IF state.recount_at <= @.now_ms() THEN
-        PERFORM @.recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
+        PERFORM @.recount_blocked(queue_name, job_group)
+        FROM unnest(state.recount_groups) AS job_group
+        GROUP BY job_group;
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;

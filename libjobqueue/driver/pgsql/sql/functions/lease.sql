@@ -6,21 +6,6 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns a worker's numeric key and whether its lease has expired, or NULLs for an unknown worker.
--- If the lease has expired, this also locks the worker's row. Maintenance may be about to rescue
--- the worker's jobs, and it locks that row before the reservations. Locking in the same order
--- prevents a deadlock.
-CREATE OR REPLACE FUNCTION @.find_worker(
-    worker_id text, now_ms bigint, OUT key int, OUT expired boolean
-) LANGUAGE plpgsql AS $$
-BEGIN
-    SELECT w.key, w.lease_expires_at <= now_ms INTO key, expired
-    FROM @.worker w WHERE w.id = worker_id;
-    IF expired THEN
-        SELECT w.key INTO key FROM @.worker w WHERE w.id = worker_id FOR NO KEY UPDATE;
-    END IF;
-END $$;
-
 -- The heartbeat: extends a worker's lease, and creates its record if necessary. The running_*
 -- arrays list the jobs that it has started, which count as crashed if the lease expires. The new_*
 -- parameters describe the worker, and are all ignored if new_host is NULL.
@@ -35,30 +20,69 @@ CREATE OR REPLACE FUNCTION @.renew(
     OUT control_version bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
+    has_description boolean := new_host IS NOT NULL;
     worker_key int;
 BEGIN
     now_ms := @.now_ms();
-    SELECT w.key, w.rescued INTO worker_key, was_rescued FROM @.worker w WHERE w.id = worker_id
+    SELECT worker.key, worker.rescued
+    INTO worker_key, was_rescued
+    FROM @.worker AS worker
+    WHERE worker.id = worker_id
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
         INSERT INTO @.worker (id, lease_expires_at, lease, started_at)
-        VALUES (worker_id, now_ms + lease_ms, lease_ms, now_ms)
-        RETURNING key, rescued INTO worker_key, was_rescued;
+        SELECT
+            worker_id AS id,
+            now_ms + lease_ms AS lease_expires_at,
+            lease_ms AS lease,
+            now_ms AS started_at
+        RETURNING key, rescued
+        INTO worker_key, was_rescued;
     END IF;
-    UPDATE @.worker w SET
-        lease_expires_at = now_ms + lease_ms, lease = lease_ms, rescued = false,
-        running_seq = running_seqs, running_nonce = running_nonces,
-        host = coalesce(new_host, w.host),
-        pid = CASE WHEN new_host IS NULL THEN w.pid ELSE new_pid END,
-        queues = CASE WHEN new_host IS NULL THEN w.queues ELSE new_queues END,
-        handlers = CASE WHEN new_host IS NULL THEN w.handlers ELSE new_handlers END,
-        label = CASE WHEN new_host IS NULL THEN w.label ELSE new_label END,
-        status = CASE WHEN new_host IS NULL THEN w.status ELSE new_status END,
-        schedules = CASE WHEN new_host IS NULL THEN w.schedules ELSE new_schedules END,
-        processes = CASE WHEN new_host IS NULL THEN w.processes ELSE new_processes END
-    WHERE w.key = worker_key;
-    SELECT count(*) INTO reserved_count FROM @.reserved r WHERE r.worker = worker_key;
-    SELECT c.version INTO control_version FROM @.control c;
+
+    UPDATE @.worker AS worker
+    SET
+        lease_expires_at = now_ms + lease_ms,
+        lease = lease_ms,
+        rescued = false,
+        running_seq = running_seqs,
+        running_nonce = running_nonces,
+        host = CASE WHEN has_description THEN new_host ELSE worker.host END,
+        pid = CASE WHEN has_description THEN new_pid ELSE worker.pid END,
+        queues = CASE WHEN has_description THEN new_queues ELSE worker.queues END,
+        handlers = CASE WHEN has_description THEN new_handlers ELSE worker.handlers END,
+        label = CASE WHEN has_description THEN new_label ELSE worker.label END,
+        status = CASE WHEN has_description THEN new_status ELSE worker.status END,
+        schedules = CASE WHEN has_description THEN new_schedules ELSE worker.schedules END,
+        processes = CASE WHEN has_description THEN new_processes ELSE worker.processes END
+    WHERE worker.key = worker_key;
+
+    SELECT count(*)
+    INTO reserved_count
+    FROM @.reserved AS reservation
+    WHERE reservation.worker = worker_key;
+    SELECT control.version INTO control_version FROM @.control AS control;
+END $$;
+
+-- Returns a worker's numeric key and whether its lease has expired, or NULLs for an unknown worker.
+-- If the lease has expired, this also locks the worker's row. Maintenance may be about to rescue
+-- the worker's jobs, and it locks that row before the reservations. Locking in the same order
+-- prevents a deadlock.
+CREATE OR REPLACE FUNCTION @.find_worker(
+    worker_id text, now_ms bigint, OUT key int, OUT expired boolean
+) LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT worker.key, worker.lease_expires_at <= now_ms AS expired
+    INTO key, expired
+    FROM @.worker AS worker
+    WHERE worker.id = worker_id;
+    IF expired THEN
+        SELECT worker.key
+        INTO key
+        FROM @.worker AS worker
+        WHERE worker.id = worker_id
+        FOR NO KEY UPDATE;
+    END IF;
 END $$;
 
 -- Deletes a worker's record unless it still has jobs, and ends its notifications. A worker with
@@ -66,11 +90,12 @@ END $$;
 CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
-    DELETE FROM @.worker w WHERE w.id = worker_id
-        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
-        -- it stays one index lookup per row.
-        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0);
-    DELETE FROM @.listener l WHERE l.key IN (listener_key, ~listener_key);
+    DELETE FROM @.worker AS worker
+    WHERE worker.id = worker_id
+        AND NOT EXISTS (
+            SELECT FROM @.reserved AS reservation WHERE reservation.worker = worker.key OFFSET 0
+        );
+    DELETE FROM @.listener AS listener WHERE listener.key IN (listener_key, ~listener_key);
 END $$;
 
 -- Lists the jobs that a worker has reserved. uses_journal is always false: all SQL drivers return
@@ -79,12 +104,22 @@ CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
 RETURNS TABLE (id text, queue text, seq bigint, nonce bigint, uses_journal boolean, cancel smallint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT j.id, r.queue, r.seq, r.nonce, false, j.cancel
-    FROM @.reserved r, LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
-    WHERE r.worker = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
+    RETURN QUERY
+    SELECT
+        job.id,
+        reservation.queue,
+        reservation.seq,
+        reservation.nonce,
+        false AS uses_journal,
+        job.cancel
+    FROM @.reserved AS reservation,
+        LATERAL (SELECT * FROM @.job AS job WHERE job.seq = reservation.seq OFFSET 0) AS job
+    WHERE reservation.worker = (
+        SELECT worker.key FROM @.worker AS worker WHERE worker.id = worker_id
+    )
     -- `+ 0` keeps the planner from reading the reservations of all workers in primary key order
     -- instead of using the index reserved_worker.
-    ORDER BY r.seq + 0;
+    ORDER BY reservation.seq + 0;
 END $$;
 
 -- Lists the workers that are alive or still have jobs.
@@ -94,11 +129,28 @@ CREATE OR REPLACE FUNCTION @.list_workers() RETURNS TABLE (
     running_count int, reserved_count bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid,
-        w.processes, w.started_at, w.lease_expires_at, w.lease, cardinality(w.running_seq),
-        (SELECT count(*) FROM @.reserved r WHERE r.worker = w.key)
-    FROM @.worker w
-    WHERE w.lease_expires_at > (SELECT @.now_ms())
-        OR EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0)
-    ORDER BY w.key;
+    RETURN QUERY
+    SELECT
+        worker.id,
+        worker.host,
+        worker.queues,
+        worker.handlers,
+        worker.label,
+        worker.status,
+        worker.schedules,
+        worker.pid,
+        worker.processes,
+        worker.started_at,
+        worker.lease_expires_at,
+        worker.lease,
+        cardinality(worker.running_seq) AS running_count,
+        (
+            SELECT count(*) FROM @.reserved AS reservation WHERE reservation.worker = worker.key
+        ) AS reserved_count
+    FROM @.worker AS worker
+    WHERE worker.lease_expires_at > (SELECT @.now_ms())
+        OR EXISTS (
+            SELECT FROM @.reserved AS reservation WHERE reservation.worker = worker.key OFFSET 0
+        )
+    ORDER BY worker.key;
 END $$;

@@ -11,6 +11,69 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
+-- Returns up to max_jobs keys of jobs that died at least min_age milliseconds ago.
+CREATE OR REPLACE FUNCTION @.list_dead(
+    queue_name text, max_jobs bigint, after_time bigint, after_seq bigint, reason_filter bigint,
+    min_age bigint, now_ms bigint
+) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint) LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    -- The cursor without its negation.
+    before_time bigint := -after_time;
+    before_seq bigint := -after_seq;
+BEGIN
+    -- Skip the jobs that died too recently. At 12:00 with a min_age of one hour, the page must
+    -- start at 11:00 or earlier.
+    IF min_age > 0 AND before_time > now_ms - min_age THEN
+        before_time := now_ms - min_age + 1;
+        before_seq := 0;
+    END IF;
+
+    IF queue_name IS NULL THEN
+        -- The dead jobs of all queues.
+        RETURN QUERY
+        SELECT
+            0 AS key_rank,
+            -newest.died_at AS key_time,
+            -newest.seq AS key_seq
+        FROM @.dead_reasons(reason_filter) AS code,
+            LATERAL (
+                -- The two conditions on the reason amount to `reason = code`. With that spelling,
+                -- the planner would drop the reason from ORDER BY, and might not use the index
+                -- job_dead.
+                SELECT job.died_at, job.seq
+                FROM @.job AS job
+                WHERE job.state = {DEAD}
+                    AND job.died_at IS NOT NULL
+                    AND job.reason >= code
+                    AND (job.reason, job.died_at, job.seq) < (code, before_time, before_seq)
+                ORDER BY job.reason DESC, job.died_at DESC, job.seq DESC
+                LIMIT max_jobs
+            ) AS newest
+        ORDER BY key_time, key_seq
+        LIMIT max_jobs;
+    ELSE
+        -- The dead jobs of one queue.
+        RETURN QUERY
+        SELECT
+            0 AS key_rank,
+            -newest.died_at AS key_time,
+            -newest.seq AS key_seq
+        FROM @.dead_reasons(reason_filter) AS code,
+            LATERAL (
+                SELECT job.died_at, job.seq
+                FROM @.job AS job
+                WHERE job.queue = queue_name
+                    AND job.died_at IS NOT NULL
+                    AND job.reason = code
+                    AND (job.died_at, job.seq) < (before_time, before_seq)
+                ORDER BY job.died_at DESC, job.seq DESC
+                LIMIT max_jobs
+            ) AS newest
+        ORDER BY key_time, key_seq
+        LIMIT max_jobs;
+    END IF;
+END $$;
+
 -- Returns the distinct reasons of dead jobs. Unlike SELECT DISTINCT, the loop needs only one index
 -- lookup per reason.
 --
@@ -22,48 +85,19 @@ DECLARE
     code smallint := -32768;
 BEGIN
     LOOP
-        SELECT j.reason INTO code FROM @.job j
-        WHERE j.state = {DEAD} AND j.died_at IS NOT NULL AND j.reason > code
-        ORDER BY j.reason LIMIT 1;
+        SELECT job.reason
+        INTO code
+        FROM @.job AS job
+        WHERE job.state = {DEAD}
+            AND job.died_at IS NOT NULL
+            AND job.reason > code
+        ORDER BY job.reason
+        LIMIT 1;
         EXIT WHEN NOT FOUND;
         IF reason_filter IN (0, code)
-            OR reason_filter = {REASON_ANY_FAILURE} AND code <> {REASON_CANCELLED} THEN
+            OR (reason_filter = {REASON_ANY_FAILURE} AND code <> {REASON_CANCELLED})
+        THEN
             RETURN NEXT code;
         END IF;
     END LOOP;
-END $$;
-
--- Returns up to max_jobs keys of jobs that died at least min_age milliseconds ago.
-CREATE OR REPLACE FUNCTION @.list_dead(
-    queue_name text, max_jobs bigint, after_time bigint, after_seq bigint, reason_filter bigint,
-    min_age bigint, now_ms bigint
-) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint) LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    -- Apply min_age by advancing the cursor past the jobs that died too recently. At 12:00 with a
-    -- min_age of one hour, the page must start at 11:00 or earlier. The sort keys of dead jobs are
-    -- negated, so -after_time is the time of death at the cursor.
-    IF min_age > 0 AND -after_time > now_ms - min_age THEN
-        after_time := -(now_ms - min_age + 1);
-        after_seq := 0;
-    END IF;
-
-    IF queue_name IS NULL THEN
-        -- The dead jobs of all queues.
-        RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
-            -- The two conditions on the reason amount to `reason = code`. With that spelling, the
-            -- planner would drop the reason from ORDER BY, and might not use the index job_dead.
-            SELECT j.died_at, j.seq FROM @.job j
-            WHERE j.state = {DEAD} AND j.died_at IS NOT NULL AND j.reason >= code
-                AND (j.reason, j.died_at, j.seq) < (code, -after_time, -after_seq)
-            ORDER BY j.reason DESC, j.died_at DESC, j.seq DESC LIMIT max_jobs) k
-        ORDER BY 2, 3 LIMIT max_jobs;
-    ELSE
-        -- The dead jobs of one queue.
-        RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
-            SELECT j.died_at, j.seq FROM @.job j
-            WHERE j.queue = queue_name AND j.died_at IS NOT NULL AND j.reason = code
-                AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs) k
-        ORDER BY 2, 3 LIMIT max_jobs;
-    END IF;
 END $$;

@@ -35,10 +35,15 @@ DECLARE
     -- The keys of the queue's listeners, in the order in which to wake them. `busy` ones go last:
     -- their last fetch returned jobs, or they have missed a wakeup.
     listeners bigint[] := ARRAY(
-        SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
-        ORDER BY l.busy, random());
+        SELECT listener.key
+        FROM @.listener AS listener
+        WHERE listener.queue = queue_name
+            AND listener.expires_at > now_ms
+        ORDER BY listener.busy, random()
+    );
 BEGIN
-    -- A negative key belongs to a worker with many queues, which may not be waiting (watch.sql).
+    -- A negative key belongs to a worker with many queues, which stays registered while it is not
+    -- waiting. Keep only those that are waiting now (watch.sql).
     IF 0 > ANY (listeners) THEN
         listeners := @.resolve_watches(queue_name, listeners, now_ms);
     END IF;
@@ -49,8 +54,12 @@ BEGIN
         -- A delayed job needs a notification only if no other delayed job is due before it.
         -- Successors do not count: they wait for another job's unique key, and not just for a time.
         IF always
-            OR NOT EXISTS (SELECT FROM @.delayed d
-                WHERE NOT d.is_successor AND d.due > now_ms AND d.due < due_at)
+            OR NOT EXISTS (
+                SELECT FROM @.delayed AS delayed
+                WHERE NOT delayed.is_successor
+                    AND delayed.due > now_ms
+                    AND delayed.due < due_at
+            )
         THEN
             PERFORM @.notify({NOTIFY_DELAYED} || queue_name);
         END IF;
@@ -63,15 +72,6 @@ BEGIN
     ELSE
         PERFORM @.notify({NOTIFY_READY} || queue_name);
     END IF;
-END $$;
-
--- Wakes the clients that wait for these jobs. Each is a listener of a pretended queue, whose name
--- is chr(2) followed by the job's id.
-CREATE OR REPLACE FUNCTION @.notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    PERFORM @.notify({NOTIFY_READY} || l.queue) FROM @.listener l
-    WHERE l.queue = ANY (ARRAY(SELECT chr(2) || unnest(ids))) AND l.expires_at > now_ms;
 END $$;
 
 -- Tells the other listeners that they need not act on these wakeups, because the listener with
@@ -87,9 +87,26 @@ BEGIN
         chosen_key := split_part(wakeup, ' ', 1);
         IF chosen_key <> listener_key THEN
             -- The chosen listener did not respond in time and may be dead. Prefer the others.
-            UPDATE @.listener l SET busy = true WHERE l.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM @.listener x WHERE x.key = chosen_key AND NOT x.busy
-                FOR UPDATE SKIP LOCKED));
+            UPDATE @.listener AS listener
+            SET busy = true
+            WHERE listener.ctid = ANY (ARRAY(
+                SELECT candidate.ctid
+                FROM @.listener AS candidate
+                WHERE candidate.key = chosen_key
+                    AND NOT candidate.busy
+                FOR UPDATE SKIP LOCKED
+            ));
         END IF;
     END LOOP;
+END $$;
+
+-- Wakes the clients that wait for these jobs. Each is a listener of a pretended queue, whose name
+-- is chr(2) followed by the job's id.
+CREATE OR REPLACE FUNCTION @.notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM @.notify({NOTIFY_READY} || listener.queue)
+    FROM @.listener AS listener
+    WHERE listener.queue = ANY (ARRAY(SELECT chr(2) || unnest(ids)))
+        AND listener.expires_at > now_ms;
 END $$;

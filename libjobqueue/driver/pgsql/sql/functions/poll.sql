@@ -14,6 +14,7 @@
 -- - ready: whether a queue has a ready job.
 -- - next_delayed: when the next delayed job of any queue is due, or NULL. The search starts at the
 --   time due_mark, up to which all delayed jobs have been handled.
+-- - elapsed_us: how long this call took.
 -- - control_version: a counter of pauses, restarts and cancel requests.
 -- - round_at: when a worker must next wake up for a "round" in one of the queues, or NULL. A round
 --   is a run of the coordinator, the code that applies limits and advances chains and batches.
@@ -29,21 +30,35 @@ BEGIN
     now_ms := @.now_ms();
     IF listener_key IS NOT NULL THEN
         SET LOCAL synchronous_commit = off;
-        DELETE FROM @.listener l WHERE l.key = listener_key;
+        DELETE FROM @.listener AS listener WHERE listener.key = listener_key;
         INSERT INTO @.listener (key, expires_at, queue)
-        SELECT listener_key, now_ms + listener_ttl, q FROM unnest(queues) q
+        SELECT
+            listener_key AS key,
+            now_ms + listener_ttl AS expires_at,
+            queue_name AS queue
+        FROM unnest(queues) AS queue_name
         ON CONFLICT DO NOTHING;
     END IF;
+
     ready := false;
     FOR i IN 1 .. cardinality(queues) LOOP
         ready := @.has_ready(
             queues[i], epochs[i], @.queue_marks(marks_at, i), @.queue_marks(marks_seq, i));
         EXIT WHEN ready;
-        round_at := least(round_at, (SELECT s.round_at FROM @.queue_status(queues[i], now_ms) s));
+        round_at := least(
+            round_at, (SELECT status.round_at FROM @.queue_status(queues[i], now_ms) AS status)
+        );
     END LOOP;
-    SELECT d.due INTO next_delayed FROM @.delayed d
-    WHERE NOT d.is_successor AND d.due > due_mark ORDER BY d.due LIMIT 1;
-    SELECT c.version INTO control_version FROM @.control c;
+
+    -- A job with is_successor waits for a unique key, and not just for its time.
+    SELECT delayed.due
+    INTO next_delayed
+    FROM @.delayed AS delayed
+    WHERE NOT delayed.is_successor
+        AND delayed.due > due_mark
+    ORDER BY delayed.due
+    LIMIT 1;
+    SELECT control.version INTO control_version FROM @.control AS control;
     elapsed_us := @.microseconds_since(started);
 END $$;
 
@@ -51,5 +66,9 @@ END $$;
 CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN NOT EXISTS (SELECT FROM @.job j WHERE j.id = job_id AND j.state = {LIVE});
+    RETURN NOT EXISTS (
+        SELECT FROM @.job AS job
+        WHERE job.id = job_id
+            AND job.state = {LIVE}
+    );
 END $$;

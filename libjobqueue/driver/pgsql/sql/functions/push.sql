@@ -16,81 +16,49 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns when a job is due. `due` is 0 for now, positive for a Unix time in milliseconds, or
--- negative for a delay: -5000 means in five seconds.
-CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
-$$;
-
--- Stores one job and resolves conflicts. The caller updates the queue's size and wakes workers.
---   job_rank:     the priority as a sort key
---   key:          the unique key, or NULL
---   is_journaled: the job's end is reported to its flow (a chain, batch or graph of jobs)
---   is_tracked:   the job's result is kept
---   job_dedup_ms: how long the id stays taken after the job has ended
---   remaining:    the free capacity of the queue, or NULL for unlimited
---   max_wait:     what to do if another job owns the unique key:
---                   NULL  keep that job, and report a conflict
---                   0     replace that job, as in debouncing
---                   > 0   replace it, but postpone it by at most this many milliseconds in total
-CREATE OR REPLACE FUNCTION @.push_one(
-    job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
-    key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
-    is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint,
-    OUT result int, OUT owner_id text
-) LANGUAGE plpgsql AS $$
+-- The fast path for an undelayed job with a generated id and none of the options of push_one().
+-- To save time, it does not set the search path and planner options (ENTRY_POINT). The driver
+-- therefore calls it only in sessions whose search path it has set itself, never behind a pooler.
+CREATE OR REPLACE FUNCTION @.push_plain(
+    job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
+    job_header bytea, job_body bytea
+) RETURNS int LANGUAGE plpgsql AS $$
 DECLARE
+    now_ms bigint := @.now_ms();
     new_seq bigint;
-    existing record;
+    has_listeners boolean;
 BEGIN
-    -- The loop repeats if the conflicting job changes or disappears before it is looked up.
-    FOR attempt IN 1 .. 10 LOOP
-        IF remaining IS NULL OR remaining > 0 THEN
-            INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name,
-                unique_key, header, body, group_name, journaled, tracked, dedup_ms)
-            VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
-                key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms)
-            ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
-            IF FOUND THEN
-                PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
-                    job_group IS NOT NULL);
-                result := {PUSH_STORED};
-                RETURN;
-            END IF;
-        END IF;
+    -- This inserts nothing for a delayed job or a queue with a capacity. push_single() then takes
+    -- over. A `due` of 0 means now.
+    INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
+    SELECT
+        queue_name AS queue,
+        job_rank AS rank,
+        job_version AS version,
+        now_ms AS available_at,
+        now_ms AS enqueued_at,
+        job_id AS id,
+        job_name AS name,
+        job_header AS header,
+        job_body AS body
+    WHERE due = 0
+        AND NOT EXISTS (SELECT FROM @.capacity AS capacity WHERE capacity.queue = queue_name)
+    RETURNING seq
+    INTO new_seq;
+    IF NOT FOUND THEN
+        RETURN (@.push_single(job_id, queue_name, job_name, job_version, job_rank, due,
+            key => NULL, job_header => job_header, job_body => job_body, max_wait => NULL)).result;
+    END IF;
 
-        -- Nothing was inserted. The cause is the id, the unique key or the capacity.
-        SELECT j.seq, j.keep_until INTO existing FROM @.job j WHERE j.id = job_id;
-        IF existing.keep_until <= now_ms THEN
-            -- An id is free once its retention has ended, even before maintenance has run.
-            PERFORM @.purge_expired(ARRAY[existing.seq], now_ms);
-            CONTINUE;
-        ELSIF FOUND THEN
-            result := {EEXISTS};
-        ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
-            SELECT r.result, r.owner_id INTO result, owner_id
-            FROM @.replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
-                job_header, job_body, job_group, is_tracked, job_dedup_ms, remaining, max_wait,
-                now_ms) r;
-        ELSE
-            SELECT {PUSH_CONFLICT}, j.id INTO result, owner_id FROM @.job j
-            WHERE j.queue = job_queue AND j.unique_key = key
-                AND j.state = {LIVE} AND j.predecessor IS NULL;
-        END IF;
-
-        -- If no conflicting job was found, either the queue is full or that job has just ended.
-        IF result IS NULL AND remaining <= 0 THEN
-            result := {EFULL};
-        END IF;
-        -- The loop continues if replace() has lost a race (PUSH_RETRY), and also if there is no
-        -- result yet, because a comparison with NULL is not true.
-        IF result <> {PUSH_RETRY} THEN
-            RETURN;
-        END IF;
-    END LOOP;
-    RAISE serialization_failure
-        USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
+    -- RETURNING also looks for idle workers to wake, which saves a statement.
+    INSERT INTO @.ready (queue, rank, available_at, seq, size)
+    VALUES (queue_name, job_rank, now_ms, new_seq, coalesce(length(job_body), 0))
+    RETURNING EXISTS (SELECT FROM @.listener AS listener WHERE listener.queue = queue_name)
+    INTO has_listeners;
+    IF has_listeners THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+    END IF;
+    RETURN {PUSH_STORED};
 END $$;
 
 -- Pushes one job with push_one(), counts it against the queue's capacity, and wakes a worker.
@@ -128,34 +96,90 @@ BEGIN
     END IF;
 END $$;
 
--- The fast path for an undelayed job with a generated id, which has no unique key or group and is
--- not journaled, tracked or idempotent. To save time, this function does not set the search path
--- and planner options (ENTRY_POINT). The driver therefore calls it only in sessions whose search
--- path it has set itself, and never behind a pooler.
-CREATE OR REPLACE FUNCTION @.push_plain(
-    job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
-    job_header bytea, job_body bytea
-) RETURNS int LANGUAGE plpgsql AS $$
+-- Stores one job and resolves conflicts. The caller updates the queue's size and wakes workers.
+--   job_rank:     the priority as a sort key
+--   key:          the unique key, or NULL
+--   is_journaled: the job's end is reported to its flow (a chain, batch or graph of jobs)
+--   is_tracked:   the job's result is kept
+--   job_dedup_ms: how long the id stays taken after the job has ended
+--   remaining:    the free capacity of the queue, or NULL for unlimited
+--   max_wait:     what to do if another job owns the unique key:
+--                   NULL  keep that job, and report a conflict
+--                   0     replace that job, as in debouncing
+--                   > 0   replace it, but postpone it by at most this many milliseconds in total
+CREATE OR REPLACE FUNCTION @.push_one(
+    job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
+    is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
+) LANGUAGE plpgsql AS $$
 DECLARE
-    now_ms bigint := @.now_ms();
     new_seq bigint;
-    has_listeners boolean;
+    existing record;
 BEGIN
-    -- This inserts nothing for a delayed job or a queue with a capacity. push_single() then takes
-    -- over, with NULL for `key` and `max_wait`.
-    INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
-    SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
-    WHERE due = 0 AND NOT EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name)
-    RETURNING seq INTO new_seq;
-    IF NOT FOUND THEN
-        RETURN (@.push_single(job_id, queue_name, job_name, job_version, job_rank, due, NULL,
-            job_header, job_body, NULL)).result;
-    END IF;
-    INSERT INTO @.ready (queue, rank, available_at, seq, size)
-    VALUES (queue_name, job_rank, now_ms, new_seq, coalesce(length(job_body), 0))
-    RETURNING EXISTS (SELECT FROM @.listener l WHERE l.queue = queue_name) INTO has_listeners;
-    IF has_listeners THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
-    END IF;
-    RETURN {PUSH_STORED};
+    -- The loop repeats if the conflicting job changes or disappears before it is looked up.
+    FOR attempt IN 1 .. 10 LOOP
+        IF remaining IS NULL OR remaining > 0 THEN
+            INSERT INTO @.job (
+                queue, rank, version, available_at, enqueued_at, id, name, unique_key, header, body,
+                group_name, journaled, tracked, dedup_ms
+            )
+            VALUES (
+                job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key, job_header,
+                job_body, job_group, is_journaled, is_tracked, job_dedup_ms
+            )
+            ON CONFLICT DO NOTHING
+            RETURNING seq
+            INTO new_seq;
+            IF FOUND THEN
+                PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
+                    needs_admission => job_group IS NOT NULL);
+                result := {PUSH_STORED};
+                RETURN;
+            END IF;
+        END IF;
+
+        -- Nothing was inserted. The cause is the id, the unique key or the capacity.
+        SELECT job.seq, job.keep_until INTO existing FROM @.job AS job WHERE job.id = job_id;
+        IF existing.keep_until <= now_ms THEN
+            -- An id is free once its retention has ended, even before maintenance has run.
+            PERFORM @.purge_expired(ARRAY[existing.seq], now_ms);
+            CONTINUE;
+        ELSIF FOUND THEN
+            result := {EEXISTS};
+        ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
+            SELECT replaced.result, replaced.owner_id
+            INTO result, owner_id
+            FROM @.replace(
+                job_queue, job_id, job_name, job_version, job_rank, due_at, key, job_header,
+                job_body, job_group, is_tracked, job_dedup_ms, remaining, max_wait, now_ms
+            ) AS replaced;
+        ELSE
+            SELECT {PUSH_CONFLICT} AS result, job.id AS owner_id
+            INTO result, owner_id
+            FROM @.job AS job
+            WHERE job.queue = job_queue
+                AND job.unique_key = key
+                AND job.state = {LIVE}
+                AND job.predecessor IS NULL;
+        END IF;
+
+        -- If no conflicting job was found, either the queue is full or that job has just ended.
+        IF result IS NULL AND remaining <= 0 THEN
+            result := {EFULL};
+        END IF;
+        -- Try again if that job has just ended, or if replace() has lost a race.
+        IF result IS NOT NULL AND result <> {PUSH_RETRY} THEN
+            RETURN;
+        END IF;
+    END LOOP;
+    RAISE serialization_failure
+        USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
 END $$;
+
+-- Returns when a job is due. `due` is 0 for now, positive for a Unix time in milliseconds, or
+-- negative for a delay: -5000 means in five seconds.
+CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
+$$;

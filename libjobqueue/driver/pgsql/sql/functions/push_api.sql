@@ -5,102 +5,6 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Raises the error "NAME must be ALLOWED".
-CREATE OR REPLACE FUNCTION @.reject(name text, allowed text)
-RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    RAISE EXCEPTION 'jobqueue: % must be %', name, allowed
-        USING ERRCODE = 'invalid_parameter_value';
-END $$;
-
-CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
-RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
-        OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
-        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
-    END IF;
-END $$;
-
--- Returns whether the string is an RFC 3339 time, with an optional zone in brackets.
-CREATE OR REPLACE FUNCTION @.is_time(string text) RETURNS boolean LANGUAGE plpgsql AS $$
-BEGIN
-    string := regexp_replace(string, '\[[A-Za-z0-9/_+=-]{1,64}\]$', '');
-    RETURN string::timestamptz IS NOT NULL
-        AND string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d(:\d\d){1,2})$';
-EXCEPTION WHEN data_exception THEN
-    RETURN false;
-END $$;
-
--- Rejects payloads that a worker could not decode. The checks are expensive, so each runs only if a
--- quick test of the JSON text shows that it could fail.
-CREATE OR REPLACE FUNCTION @.check_json(value jsonb)
-RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-    serialized text := value::text;
-    number numeric;
-    tag text;
-    tagged jsonb;
-BEGIN
-    -- A number that is out of range has at least 19 digits, because jsonb prints no exponents.
-    IF serialized ~ '[0-9]{19}' THEN
-        FOR number IN SELECT (x #>> '{}')::numeric
-            FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "number")') x
-        LOOP
-            IF scale(number) = 0
-                AND (number < -9223372036854775808 OR number > 18446744073709551615) THEN
-                PERFORM @.reject('payload', 'free of integers wider than 64 bits');
-            ELSIF abs(number) >= 1.797693134862315808e308 THEN
-                PERFORM @.reject('payload', 'free of numbers outside the range of a double');
-            END IF;
-        END LOOP;
-    END IF;
-
-    -- More than 64 levels need more than 128 brackets.
-    IF length(serialized) > 128 AND jsonb_path_exists(value,
-        'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
-        PERFORM @.reject('payload', 'nested at most 64 levels deep');
-    END IF;
-
-    -- An object whose only key is $bytes, $time, $double or $map stands for a value that JSON
-    -- cannot express. They hold base64, a time, a non-finite number and a list of pairs.
-    IF strpos(serialized, '"$') > 0 THEN
-        FOR tag, tagged IN SELECT e.key, e.value
-            FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "object")') x,
-                jsonb_each(x) e
-            WHERE (SELECT count(*) FROM jsonb_object_keys(x)) = 1
-                AND e.key IN ('$bytes', '$time', '$double', '$map')
-        LOOP
-            IF NOT (CASE tag
-                WHEN '$bytes' THEN jsonb_typeof(tagged) = 'string'
-                    AND tagged #>> '{}'
-                        ~ '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'
-                WHEN '$time' THEN @.is_time(tagged #>> '{}')
-                WHEN '$double' THEN tagged IN ('"NaN"', '"Infinity"', '"-Infinity"')
-                ELSE jsonb_typeof(tagged) = 'array' AND NOT jsonb_path_exists(tagged,
-                    'strict $[*] ? ((@).type() != "array" || (@).size() != 2)')
-            END) THEN
-                PERFORM @.reject(
-                    'the tagged value {"' || tag || '": ...} in payload', 'well-formed');
-            END IF;
-        END LOOP;
-    END IF;
-END $$;
-
--- Generates a UUIDv7: 48 bits of time, the version digit 7, and random digits, of which one is the
--- variant (8, 9, a or b).
-CREATE OR REPLACE FUNCTION @.new_id()
-RETURNS text LANGUAGE sql VOLATILE AS $$
-    SELECT concat_ws('-', substr(time_hex, 1, 8), substr(time_hex, 9, 4),
-        '7' || substr(random_hex, 1, 3),
-        substr('89ab', 1 + get_byte(decode(substr(random_hex, 4, 2), 'hex'), 0) % 4, 1)
-            || substr(random_hex, 6, 3),
-        substr(random_hex, 9, 12))
-    FROM (SELECT lpad(to_hex(@.now_ms()), 12, '0') AS time_hex,
-        md5(random()::text || random()::text || clock_timestamp()::text || pg_backend_pid()::text ||
-            pg_postmaster_start_time()::text) AS random_hex) parts
-$$;
-
 -- Validates and pushes one job with a JSON payload. Returns its id, and as `result` 'stored',
 -- 'full' (the queue is at its capacity) or 'duplicate' (the id exists). An invalid argument raises
 -- an error.
@@ -148,3 +52,34 @@ BEGIN
         coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
         is_journaled => 0, is_tracked => 0, dedup_ms => 0)).result;
 END $$;
+
+CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
+        OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
+        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
+    END IF;
+END $$;
+
+-- Raises the error "NAME must be ALLOWED".
+CREATE OR REPLACE FUNCTION @.reject(name text, allowed text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE EXCEPTION 'jobqueue: % must be %', name, allowed
+        USING ERRCODE = 'invalid_parameter_value';
+END $$;
+
+-- Generates a UUIDv7: 48 bits of time, the version digit 7, and random digits, of which one is the
+-- variant (8, 9, a or b).
+CREATE OR REPLACE FUNCTION @.new_id()
+RETURNS text LANGUAGE sql VOLATILE AS $$
+    SELECT concat_ws('-', substr(time_hex, 1, 8), substr(time_hex, 9, 4),
+        '7' || substr(random_hex, 1, 3),
+        substr('89ab', 1 + get_byte(decode(substr(random_hex, 4, 2), 'hex'), 0) % 4, 1)
+            || substr(random_hex, 6, 3),
+        substr(random_hex, 9, 12))
+    FROM (SELECT lpad(to_hex(@.now_ms()), 12, '0') AS time_hex,
+        md5(random()::text || random()::text || clock_timestamp()::text || pg_backend_pid()::text ||
+            pg_postmaster_start_time()::text) AS random_hex) parts
+$$;

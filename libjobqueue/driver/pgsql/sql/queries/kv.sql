@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Calls of the stored functions in ../functions/kv_read.sql, kv_commit.sql and lanes.sql, which
+-- Calls of the stored functions in ../functions/kv_read.sql, kv_commit.sql and peek.sql, which
 -- describe their parameters.
 --
 -- The coordinator is the code that applies limits, fires schedules and advances flows

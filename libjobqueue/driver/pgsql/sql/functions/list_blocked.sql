@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finds the next page of the jobs that wait for a concurrency or rate limit, for the dashboard and
+-- commands. job_info() then reads those jobs.
+--
+-- The jobs are sorted by group, a name such as a customer's under which they share a limit. Within
+-- a group, the sort key is (place, available_at, seq). `place` encodes the priority, and `seq` is
+-- the job's primary key. The after_* parameters describe the last job of the previous page.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- Returns up to max_jobs sort keys. only_group is NULL for all groups. Otherwise the caller starts
+-- after_group at that group, and the page ends with it.
+--
+-- If a limit applies to only some jobs of the group "acme", their group_name is "acme", the byte
+-- LANE_SEPARATOR and a suffix. A listing of "acme" includes them.
+CREATE OR REPLACE FUNCTION @.list_blocked(
+    queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
+    after_group bytea, only_group bytea
+) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    -- The exclusive upper bound: only_group followed by the byte after LANE_SEPARATOR. For all
+    -- groups, it is a run of 0xff bytes that is longer than any name.
+    end_group bytea := coalesce(only_group || set_byte(' ', 0, {LANE_SEPARATOR} + 1),
+        decode(repeat('ff', {LANE_MAX} + 1), 'hex'));
+BEGIN
+    RETURN QUERY
+    SELECT
+        blocked.place::int AS key_rank,
+        blocked.available_at AS key_time,
+        blocked.seq AS key_seq
+    FROM @.blocked AS blocked
+    WHERE blocked.queue = queue_name
+        AND blocked.group_name < end_group
+        AND (blocked.group_name, blocked.place, blocked.available_at, blocked.seq)
+            > (after_group, after_place, after_time, after_seq)
+    ORDER BY blocked.group_name, blocked.place, blocked.available_at, blocked.seq
+    LIMIT max_jobs;
+END $$;

@@ -1,0 +1,134 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Moves jobs between lanes, the lines in which they wait for a concurrency or rate limit.
+--
+-- A group of jobs, such as a customer's, normally has one lane. Suppose that its first job is an
+-- export, and exports are paused. The coordinator, the code that applies limits, sees that job with
+-- peek() and moves it to a lane of its own, so that it does not hold up the others.
+--
+-- Waiting jobs are in the table `blocked`, where group_name is the lane and `place` is normally the
+-- job's rank (its priority as a sort key). A job that may run is "admitted": it is in the table
+-- `ready`, and has flags in job.admission.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+
+-- Moves blocked jobs to other lanes, and blocks admitted jobs again. Each array has one element per
+-- job:
+--
+--   seqs                              its primary key
+--   old_lanes, old_times, old_flags   its lane, available_at and admission, as peek() returned them
+--   lanes, times, flags               the new values of these three
+--   go_first                          1 to put it at the front of its lane, or else 0
+--
+-- A job is skipped if it is locked or is no longer where peek() found it, for example because a
+-- worker has reserved it. The caller has the queue's lock, and must call shrink_blocked_gaps()
+-- before it admits jobs, because a moved job may land in a range that scans skip as empty.
+CREATE OR REPLACE FUNCTION @.move_jobs(
+    queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
+    lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    moved bigint[];
+    were_ready bigint[];
+BEGIN
+    -- Earlier moves may have left many deleted rows in the old lanes. Record those as "gaps", which
+    -- later scans skip (blocked_gaps.sql).
+    PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
+
+    -- Take the jobs out of their old positions. DELETE has no SKIP LOCKED, so subqueries lock the
+    -- rows and return their addresses (ctid).
+    -- To avoid deadlocks, all functions lock a job's row before its row in `ready` or `blocked`.
+    WITH locked_jobs AS MATERIALIZED (
+        SELECT expected.*, job.rank, expected.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
+        FROM
+            unnest(seqs, old_lanes, old_times, old_flags)
+                AS expected(seq, lane, available_at, flags),
+            LATERAL (
+                SELECT job.rank
+                FROM @.job AS job
+                WHERE job.seq = expected.seq
+                    AND job.group_name = expected.lane
+                    AND job.available_at = expected.available_at
+                FOR NO KEY UPDATE SKIP LOCKED
+            ) AS job
+    ), from_ready AS (
+        DELETE FROM @.ready AS ready
+        WHERE ready.ctid = ANY (ARRAY(
+            SELECT (
+                SELECT candidate.ctid
+                FROM @.ready AS candidate
+                WHERE (candidate.queue, candidate.rank, candidate.available_at, candidate.seq)
+                    = (queue_name, job.rank, job.available_at, job.seq)
+                FOR UPDATE SKIP LOCKED
+            )
+            FROM locked_jobs AS job
+            WHERE job.was_ready
+        ))
+        RETURNING ready.seq
+    ), from_blocked AS (
+        DELETE FROM @.blocked AS blocked
+        WHERE blocked.ctid = ANY (ARRAY(
+            SELECT (
+                SELECT candidate.ctid
+                FROM @.blocked AS candidate
+                WHERE candidate.ctid = entry.row_id
+                FOR UPDATE SKIP LOCKED
+            )
+            FROM locked_jobs AS job,
+                @.blocked_entry(queue_name, job.lane, job.rank, job.available_at, job.seq) AS entry
+            WHERE NOT job.was_ready
+        ))
+        RETURNING blocked.seq
+    )
+    SELECT
+        ARRAY(TABLE from_ready) AS were_ready,
+        ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked) AS moved
+    INTO were_ready, moved;
+
+    -- Tell the coordinator that the jobs which were ready no longer count against the limits.
+    -- JOB_EVENT_NONE says that nothing else, such as a completion, has happened to them.
+    IF were_ready <> '{}' THEN
+        PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
+    END IF;
+
+    -- Insert the jobs into their new lanes, and tell the coordinator how many arrived in each.
+    WITH updated AS (
+        UPDATE @.job AS job
+        SET
+            -- Admitting lowers the odd rank by one, as from 19 to 18. Undo that.
+            rank = job.rank | 1,
+            (group_name, available_at, admission) = (
+                SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, job.seq) AS i
+            )
+        WHERE job.seq = ANY (moved)
+        RETURNING
+            job.group_name,
+            -- A negative place sorts before every rank.
+            CASE
+                WHEN go_first[array_position(seqs, job.seq)] = 1 THEN job.rank - {RANKS}
+                ELSE job.rank
+            END AS place,
+            job.available_at,
+            job.seq
+    ), entries AS (
+        INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+        SELECT
+            queue_name AS queue,
+            updated.group_name,
+            updated.place,
+            updated.available_at,
+            updated.seq
+        FROM updated
+        ON CONFLICT DO NOTHING
+    )
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    SELECT
+        queue_name AS queue,
+        {JOURNAL_ARRIVAL} AS kind,
+        true AS is_arrival,
+        updated.group_name,
+        count(*) AS job_count,
+        min(updated.available_at) AS first_available_at
+    FROM updated
+    GROUP BY updated.group_name;
+END $$;
