@@ -7,6 +7,7 @@
  * with the last value it saw. A restart also increments a second counter, the generation, which
  * makes the running workers restart.
  */
+#include "driver/sqlite/sql/queries/cancel.sql.inc"
 #include "driver/sqlite/sql/queries/control.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

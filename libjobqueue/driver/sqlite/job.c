@@ -7,7 +7,10 @@
  */
 #include <string.h>
 
-#include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sql/queries/delete_job.sql.inc"
+#include "driver/sqlite/sql/queries/entries.sql.inc"
+#include "driver/sqlite/sql/queries/history.sql.inc"
+#include "driver/sqlite/sql/queries/queue_id.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* Adds an id to the cache. That is a ring buffer, in which a new entry replaces the oldest. */

@@ -16,7 +16,9 @@
  *
  * `seq` is a job's primary key.
  */
+#include "driver/sqlite/sql/queries/admission.sql.inc"
 #include "driver/sqlite/sql/queries/journal.sql.inc"
+#include "driver/sqlite/sql/queries/report_change.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* ---- changing jobs --------------------------------------------------------------------------- */

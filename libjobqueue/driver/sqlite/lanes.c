@@ -15,7 +15,7 @@
  * The same two steps can block an admitted job again. That frees its place in a limit when jobs of
  * a higher priority keep it from starting.
  */
-#include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sql/queries/entries.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

@@ -3,12 +3,16 @@
  * Finds a job by its id, and lists jobs by state.
  *
  * Listings use keyset pagination: the cursor holds the sort key of the previous page's last job.
- * All listing queries (sql/queries/list.sql) take the same parameters and use those that they need.
+ * All listing queries take the same parameters (sql/queries/list.sql) and use those that they need.
  * The functions jobq__sql_*, which the SQL drivers share, convert the rows to job records.
  * BOOT_AND_UPTIME gives a query the clock by which it decides whether a reserved job's lease has
  * expired.
  */
+#include "driver/sqlite/sql/queries/find.sql.inc"
 #include "driver/sqlite/sql/queries/list.sql.inc"
+#include "driver/sqlite/sql/queries/list_dead.sql.inc"
+#include "driver/sqlite/sql/queries/list_ready.sql.inc"
+#include "driver/sqlite/sql/queries/retrying.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* Adds the job to `out`, or returns JOBQ_ENOTFOUND. A NULL `queue` searches all queues. With

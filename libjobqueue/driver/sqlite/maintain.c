@@ -9,6 +9,7 @@
  */
 #include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
+#include "driver/sqlite/sql/queries/rescue.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 enum { QUEUE_CHECK_INTERVAL_MS = 3600000, CLEANUP_INTERVAL_US = 5000000, CLEANUP_ROWS = 500 };

@@ -8,7 +8,7 @@
  * a job.
  */
 #include "driver/sqlite/rescue.h"
-#include "driver/sqlite/sql/queries/maintain.sql.inc"
+#include "driver/sqlite/sql/queries/rescue.sql.inc"
 #include "util/alloc.h"
 #include "util/buf.h"
 

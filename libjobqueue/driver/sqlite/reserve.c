@@ -9,6 +9,7 @@
  * and `want_bytes` of payload (no byte limit if 0). Only `want_rescued` of the jobs may be rescued
  * ones, which is why those have their own table.
  */
+#include "driver/sqlite/sql/queries/repair.sql.inc"
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/rng.h"

@@ -6,7 +6,7 @@
  * key.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
-#include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sql/queries/entries.sql.inc"
 #include "driver/sqlite/sql/queries/job_details.sql.inc"
 #include "driver/sqlite/sql/queries/restore.sql.inc"
 #include "driver/sqlite/sqlite.h"

@@ -11,7 +11,9 @@
 #include <string.h>
 
 #include "driver/schema.h"
-#include "driver/sqlite/sql/queries/application.sql.inc"
+#include "driver/sqlite/sql/queries/application_batches.sql.inc"
+#include "driver/sqlite/sql/queries/application_connection.sql.inc"
+#include "driver/sqlite/sql/queries/application_messages.sql.inc"
 #include "driver/sqlite/sql/queries/planner_statistics.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"

@@ -9,7 +9,7 @@
  */
 #include <stdio.h>
 
-#include "driver/sqlite/sql/queries/list.sql.inc"
+#include "driver/sqlite/sql/queries/history.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* Returns the prepared statement, or NULL with the last error set. The cache is a hash table with

@@ -1,51 +1,79 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The activity log, in which workers record metrics, recently completed jobs and past queue lengths
--- for the dashboard. An entry is identified by its kind, queue, time (`at`) and label. Its kind
--- determines what the four sums, the peak and the data mean (core/activity.h). Its weight is what
--- it counts towards the size limit of the log.
+-- for the dashboard. An entry is identified by its kind, queue, time (`at`) and label.
+--
+-- The kind determines what the other columns mean (core/activity.h). For example, in the metrics of
+-- one job name, the label is that name, the sums are counts and the total run time, and the peak is
+-- the longest run time. `weight` is the entry's relative size, usually 1.
 
 -- name: add_activity
 -- Several workers can report on the same period, so an existing entry accumulates their values.
 -- params: kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data
 INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
 VALUES (:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data)
-ON CONFLICT DO UPDATE SET sum1 = sum1 + excluded.sum1, sum2 = sum2 + excluded.sum2,
-    sum3 = sum3 + excluded.sum3, sum4 = sum4 + excluded.sum4, peak = max(peak, excluded.peak),
+ON CONFLICT DO UPDATE
+SET sum1 = sum1 + excluded.sum1,
+    sum2 = sum2 + excluded.sum2,
+    sum3 = sum3 + excluded.sum3,
+    sum4 = sum4 + excluded.sum4,
+    peak = max(peak, excluded.peak),
     data = excluded.data;
 
 -- name: get_queue_activity
 -- params: kind, since, before, queue
-SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
-WHERE kind = :kind AND queue = :queue AND at >= :since AND at < :before
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data
+FROM jobqueue_activity
+WHERE kind = :kind
+    AND queue = :queue
+    AND at >= :since
+    AND at < :before
 ORDER BY at DESC, label DESC;
 
 -- name: get_all_activity
 -- params: kind, since, before
-SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
-WHERE kind = :kind AND at >= :since AND at < :before
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data
+FROM jobqueue_activity
+WHERE kind = :kind
+    AND at >= :since
+    AND at < :before
 ORDER BY at DESC;
 
--- name: delete_excess_activity
--- Keeps the newest entries until their weights add up to :weight. `newer` is the total weight of
--- the entries that are newer than a row.
--- params: kind, queue, weight
-DELETE FROM jobqueue_activity WHERE rowid IN (
-    SELECT id FROM (
-        SELECT rowid AS id, total(weight) OVER (ORDER BY at DESC, label DESC) - weight AS newer
-        FROM jobqueue_activity WHERE kind = :kind AND queue = :queue)
-    WHERE newer >= :weight);
-
 -- name: delete_old_activity
--- params: kind, since, limit
-DELETE FROM jobqueue_activity WHERE rowid IN (
-    SELECT rowid FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit);
+-- params: kind, keep_since, limit
+DELETE FROM jobqueue_activity
+WHERE rowid IN (
+    SELECT rowid FROM jobqueue_activity WHERE kind = :kind AND at < :keep_since LIMIT :limit
+);
+
+-- name: delete_excess_activity
+-- Keeps the newest entries until their weights add up to :weight_to_keep. If that is 5:
+--
+--   at     weight  weight_of_newer
+--   10:02  3       0                kept
+--   10:01  4       3                kept
+--   10:00  1       7                deleted
+-- params: kind, queue, weight_to_keep
+DELETE FROM jobqueue_activity
+WHERE rowid IN (
+    SELECT id
+    FROM (
+        SELECT rowid AS id,
+            total(weight) OVER (ORDER BY at DESC, label DESC) - weight AS weight_of_newer
+        FROM jobqueue_activity
+        WHERE kind = :kind AND queue = :queue
+    )
+    WHERE weight_of_newer >= :weight_to_keep
+);
 
 -- name: get_oldest_activity
 -- The caller is about to delete these entries, and does not need their data.
 -- params: kind, queue, limit
-SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, '' FROM jobqueue_activity
-WHERE kind = :kind AND queue = :queue ORDER BY at, label LIMIT :limit;
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, '' AS data
+FROM jobqueue_activity
+WHERE kind = :kind AND queue = :queue
+ORDER BY at, label
+LIMIT :limit;
 
 -- name: delete_activity
 -- params: kind, queue, at, label

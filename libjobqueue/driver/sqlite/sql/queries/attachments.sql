@@ -3,19 +3,32 @@
 -- Reading and writing a job's attachments: the key-value pairs that hold its saved intermediate
 -- results and the signals (messages) that were sent to it. `seq` is the job's primary key.
 --
--- A job that waits for a signal is delayed, and `awaited` holds the key whose write ends the delay.
+-- A job that waits for the signal "approved" is delayed, and its column `awaited` holds the key
+-- under which that signal will be stored. Writing that key ends the delay.
 
 -- name: find_attachment_owner
--- Finds a job by its id. If :worker_id is not NULL, that worker must also hold the reservation that
--- :seq and the random number :nonce identify. CROSS JOIN only fixes the join order.
+-- Finds the job whose attachments the caller wants to access. A worker also passes its id and its
+-- reservation (:seq and the random number :nonce), and finds nothing if it has lost the job.
+-- CROSS JOIN only fixes the join order.
 -- params: id, queue_name, worker_id, seq, nonce
-SELECT j.queue, j.seq, j.state = {DONE} AS is_done, j.has_attachments,
-    j.awaited IS NOT NULL AS is_waiting
-FROM jobqueue_job j
-CROSS JOIN jobqueue_queue q ON q.id = j.queue
-WHERE j.id = :id AND q.name = :queue_name AND (:worker_id IS NULL OR EXISTS (
-    SELECT 1 FROM jobqueue_reserved r CROSS JOIN jobqueue_worker w ON w.key = r.worker
-    WHERE r.seq = j.seq AND r.seq = :seq AND r.nonce = :nonce AND w.id = :worker_id));
+SELECT job.queue,
+    job.seq,
+    job.state = {DONE} AS is_done,
+    job.has_attachments,
+    job.awaited IS NOT NULL AS is_waiting
+FROM jobqueue_job job
+CROSS JOIN jobqueue_queue queue ON queue.id = job.queue
+WHERE job.id = :id
+    AND queue.name = :queue_name
+    AND (:worker_id IS NULL OR EXISTS (
+        SELECT 1
+        FROM jobqueue_reserved reservation
+        CROSS JOIN jobqueue_worker worker ON worker.key = reservation.worker
+        WHERE reservation.seq = job.seq
+            AND reservation.seq = :seq
+            AND reservation.nonce = :nonce
+            AND worker.id = :worker_id
+    ));
 
 -- name: get_attachment
 -- params: queue, seq, key
@@ -40,6 +53,7 @@ DELETE FROM jobqueue_attachment
 WHERE (queue, seq) = (SELECT queue, seq FROM jobqueue_job WHERE seq = :seq);
 
 -- name: set_has_attachments
+-- The flag saves a lookup in jobqueue_attachment for the many jobs that have none.
 -- params: seq, value
 UPDATE jobqueue_job SET has_attachments = :value WHERE seq = :seq AND has_attachments <> :value;
 

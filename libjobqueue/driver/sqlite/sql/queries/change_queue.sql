@@ -1,58 +1,71 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moving jobs from the queue :source to the queue :target, for change_queue.c. `seq` is a job's
--- primary key. Names in braces are C constants, or fragments from common.sql.
+-- Moving a waiting or dead job from the queue :source to the queue :target, for `jobqueue move`.
+-- change_queue.c runs these statements in this order. `seq` is a job's primary key. Names in braces
+-- are C constants, or fragments from common.sql.
 --
 -- Concurrency and rate limits count jobs by group, such as a customer. A job is "blocked" while it
 -- waits for them, and "admitted" once it has passed them.
 
 -- name: find_job_to_change
--- Checks whether a job can be moved. Returns its seq, its state, and one of:
--- - 0: it can be moved.
--- - EPENDING: it would be separated from another job with the same unique key. One of the two, the
---   "successor", waits for the other to release that key.
--- - EEXISTS: its unique key is in use in the target.
---
--- There is no row for a job that a worker has reserved.
---
--- A running job can save intermediate results (attachments). If such a job has run again since the
--- caller examined it, the caller's view is out of date, so there is no row either. The column
--- `fence` counts the job's deliveries, and :fence is the count that the caller saw.
---
--- The unary plus keeps SQLite from searching by queue instead of by id.
--- params: id, now, source, target, state, fence
-SELECT seq, {unreserved_state}, CASE
-    WHEN NOT ({owns_or_awaits_key(j)}) THEN 0
-    WHEN EXISTS (SELECT 1 FROM jobqueue_job s
-        WHERE s.queue = j.queue AND s.unique_key = j.unique_key AND {is_successor(s)})
-        THEN {EPENDING}
-    WHEN EXISTS ({key_owner(:target, j.unique_key)}) THEN {EEXISTS}
-    ELSE 0 END
-FROM jobqueue_job j
-WHERE id = :id AND +queue = :source AND state = :state
-    AND NOT (has_attachments AND CAST(fence AS INTEGER) > :fence)
-    AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq);
+-- Checks whether a job can be moved, in which case error_code is 0.
+-- params: id, now, source, target, state, seen_fence
+SELECT seq,
+    {unreserved_state(job)} AS reported_state,
+    CASE
+        -- Only a unique key can prevent the move.
+        WHEN NOT ({owns_or_awaits_key(job)}) THEN 0
+        -- This job or another one waits for the key, and must stay in the queue of the key's owner.
+        WHEN EXISTS (
+            SELECT 1
+            FROM jobqueue_job waiter
+            WHERE waiter.queue = job.queue
+                AND waiter.unique_key = job.unique_key
+                AND {is_successor(waiter)}
+        ) THEN {EPENDING}
+        -- The key is already in use in the target.
+        WHEN EXISTS ({key_owner(:target, job.unique_key)}) THEN {EEXISTS}
+        ELSE 0
+    END AS error_code
+FROM jobqueue_job job
+WHERE id = :id
+    AND +queue = :source -- the plus makes SQLite search by id instead of by queue
+    AND state = :state
+    -- `fence` counts deliveries. If it has grown since the caller examined the job, the job has run
+    -- again, and may have changed its saved intermediate results (attachments).
+    AND NOT (has_attachments AND CAST(fence AS INTEGER) > :seen_fence)
+    AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved WHERE seq = job.seq);
 
 -- name: lower_available_at
--- Jobs run in the order of their due time, available_at. Waiting for a limit can have raised that
--- time, so a job that was first in its group could fall behind the others in the target. This sets
--- the time of a blocked or admitted job back to the one that the caller has chosen.
--- params: seq, available_at, is_blocked
-UPDATE jobqueue_job SET available_at = :available_at
-WHERE seq = :seq AND available_at > :available_at
-    AND (:is_blocked OR admission & {ADMISSION_ADMITTED});
+-- Preserves the order of a group. Jobs run in the order of available_at, which waiting for a limit
+-- can have raised:
+--
+--   job  pushed  available_at
+--   A    10:00   10:05, when it was admitted
+--   B    10:01   10:01, and still blocked
+--
+-- B would overtake A in the target, so the caller passes an :earlier_time that keeps A first.
+-- params: seq, earlier_time, is_blocked
+UPDATE jobqueue_job
+SET available_at = :earlier_time
+WHERE seq = :seq
+    AND available_at > :earlier_time
+    AND (:is_blocked OR {is_admitted});
+
+-- fragment: placeholder_group
+-- A job can wait for a limit only in a group, so one that was pushed without a group gets this one.
+char(1)
 
 -- name: set_job_queue
--- Assigns the job to the target, and resets what applied only in the source:
--- - group_name returns to the group of the push. If a limit covers only some jobs of a group, these
---   get a suffix so that they wait separately. A job without a group waits in the group char(1).
--- - `rank` is the priority as a sort key. Each priority has two values: an even one that puts
---   admitted jobs first, and the next odd one for all others. `| 1` selects the odd one.
--- - `rescued` marked the job as recovered from a dead worker.
+-- Assigns the job to the target, and undoes what the limits of the source have done to it.
 -- params: seq, target
 UPDATE jobqueue_job
-SET queue = :target, group_name = nullif({group_without_suffix}, char(1)), rank = rank | 1,
-    rescued = 0
+SET queue = :target,
+    -- Back to the group of the push. A limit on only some of a group's jobs, such as its exports,
+    -- adds a suffix to their group_name so that they wait separately.
+    group_name = nullif({group_without_suffix}, {placeholder_group}),
+    rank = {unadmitted_rank}, -- it no longer goes ahead of other jobs of its priority
+    rescued = 0               -- it no longer counts as recovered from a dead worker
 WHERE seq = :seq;
 
 -- name: set_attachments_queue

@@ -1,43 +1,48 @@
 -- SPDX-License-Identifier: MIT
 --
--- The storage of the coordinator, the part of the library that applies limits, fires schedules and
--- advances batches (kv_read.c, kv_commit.c). Its state is key-value pairs for each queue.
+-- The storage of a queue's "coordinator", the background work that applies limits, fires schedules
+-- and advances batches (kv_read.c, kv_commit.c). Its state is a set of key-value pairs.
 --
--- One process at a time may run it for a queue. That process holds the claim: a lock that has a
--- token (`claim`) and expires. On releasing it, the process stores when the coordinator must run
--- again (`wake_at`), and the JOBQ_QUEUE_* flags for the workers.
+-- Any worker can run the coordinator, but only one at a time. The worker takes the "claim", an
+-- expiring lock in the queue's row, then reads and writes keys, and releases the claim. Names in
+-- braces are fragments from common.sql.
 
 -- name: get_status
--- Returns the claim's token, its end (0 unless it is in force), the two values stored at its last
--- release, and whether the coordinator has job events to process.
 -- params: queue, now
-SELECT claim, iif({is_claimed(q)}, claimed_until, 0), wake_at, flags, {has_journal(q)}
-FROM jobqueue_queue q WHERE id = :queue;
+SELECT claim,  -- the token of the lock's holder, or 0
+    CASE WHEN {is_claimed(q)} THEN claimed_until ELSE 0 END AS claimed_until,
+    wake_at,   -- when the coordinator must run again
+    flags,     -- JOBQ_QUEUE_*: what workers must know, such as that the queue has a limit
+    {has_journal(q)} AS has_unprocessed_events
+FROM jobqueue_queue q
+WHERE id = :queue;
 
 -- name: take_claim
 -- The caller has already checked, in this transaction, that it may take the claim.
--- params: queue, claim, claim_ms, now
-UPDATE jobqueue_queue SET claim = :claim, claim_ms = :claim_ms, claimed_until = :now + :claim_ms
-WHERE id = :queue;
-
--- name: release_claim
--- params: queue, wake_at, flags
-UPDATE jobqueue_queue SET claim = 0, claimed_until = 0, wake_at = :wake_at, flags = :flags
+-- params: queue, token, duration_ms, now
+UPDATE jobqueue_queue
+SET claim = :token,
+    claim_ms = :duration_ms,
+    claimed_until = :now + :duration_ms
 WHERE id = :queue;
 
 -- name: get_key
 -- params: queue, key
 SELECT value FROM jobqueue_kv WHERE queue = :queue AND key = :key;
 
+-- name: get_key_range
+-- params: queue, from, to
+SELECT key, value
+FROM jobqueue_kv
+WHERE queue = :queue
+    AND key >= :from
+    AND key < :to
+ORDER BY key;
+
 -- name: key_has_changed
 -- Returns 1 if the key exists with a value other than :value. A missing key counts as unchanged.
 -- params: queue, key, value
 SELECT count(*) FROM jobqueue_kv WHERE queue = :queue AND key = :key AND value <> :value;
-
--- name: get_key_range
--- params: queue, from, to
-SELECT key, value FROM jobqueue_kv WHERE queue = :queue AND key >= :from AND key < :to
-ORDER BY key;
 
 -- name: set_key
 -- params: queue, key, value
@@ -47,3 +52,12 @@ ON CONFLICT DO UPDATE SET value = excluded.value;
 -- name: delete_key
 -- params: queue, key
 DELETE FROM jobqueue_kv WHERE queue = :queue AND key = :key;
+
+-- name: release_claim
+-- params: queue, wake_at, flags
+UPDATE jobqueue_queue
+SET claim = 0,
+    claimed_until = 0,
+    wake_at = :wake_at,
+    flags = :flags
+WHERE id = :queue;

@@ -1,37 +1,49 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs and their index entries. An index entry is a job's row in jobqueue_ready,
--- jobqueue_delayed or jobqueue_blocked (for jobs that wait for a limit). `rank` encodes the
--- priority, and `seq` is the job's primary key. `deadline_base` is the time from which relative
--- deadlines, such as the expiry, count. `key_state` says whether the job owns its unique key or
--- waits for another job to release it.
---
--- The jobs of a bulk push have consecutive primary keys, so a *_range statement inserts all their
--- entries at once.
+-- Pushing jobs. A push inserts the job into jobqueue_job, whose primary key is `seq`. It then
+-- inserts a small entry into the table in which the job waits: jobqueue_ready, jobqueue_delayed, or
+-- jobqueue_blocked if it must first pass a concurrency or rate limit.
 
 -- name: insert_job
--- :journaled reports the job's end to its batch or chain, :tracked keeps its result, and :dedup_ms
--- keeps its id in use after it ends.
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state
 -- params: group_name, journaled, tracked, dedup_ms
 INSERT INTO jobqueue_job (
     queue, rank, version, available_at, enqueued_at, deadline_base, id, name, unique_key, header,
     body, key_state, group_name, journaled, tracked, dedup_ms
-) VALUES (:queue, :rank, :version, :due, :now, :now, :id, :name, :unique_key, :header, :body,
-    :key_state, :group_name, :journaled, :tracked, :dedup_ms);
+) VALUES (
+    :queue,
+    :rank,       -- the priority as a sort key
+    :version,    -- the version of the payload
+    :due,        -- available_at
+    :now,        -- enqueued_at
+    :now,        -- deadline_base, from which relative deadlines such as the expiry count
+    :id,
+    :name,
+    :unique_key,
+    :header,     -- the job's options
+    :body,       -- its payload
+    :key_state,  -- whether it owns its unique key, or waits for another job to release it
+    :group_name, -- what limits count the job under, such as a customer
+    :journaled,  -- whether to report its end to its batch or chain
+    :tracked,    -- whether to keep its result
+    :dedup_ms    -- how long its id stays in use after it ends
+);
 
 -- name: insert_ready_entry
 -- params: queue, rank, due, seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq) VALUES (:queue, :rank, :due, :seq);
 
+-- name: insert_delayed_entry
+-- params: queue, rank, due, seq
+INSERT INTO jobqueue_delayed (queue, rank, due, seq) VALUES (:queue, :rank, :due, :seq);
+
+-- The jobs of a bulk push have consecutive primary keys, so one of the next three statements
+-- inserts all their entries at once.
+
 -- name: insert_ready_range
 -- params: queue, rank, due, first_seq, last_seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
 SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
-
--- name: insert_delayed_entry
--- params: queue, rank, due, seq
-INSERT INTO jobqueue_delayed (queue, rank, due, seq) VALUES (:queue, :rank, :due, :seq);
 
 -- name: insert_delayed_range
 -- params: queue, rank, due, first_seq, last_seq
@@ -39,13 +51,16 @@ INSERT INTO jobqueue_delayed (queue, rank, due, seq)
 SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: insert_blocked_range
--- Ignores :due, because the caller may have raised available_at to keep the jobs in push order.
--- params: queue, rank, due, first_seq, last_seq
+-- Reads the due time from each job, because keep_group_order (admission.sql) may have changed it.
+-- params: queue, rank, unused_due, first_seq, last_seq
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
-SELECT :queue, group_name, :rank, available_at, seq FROM jobqueue_job
+SELECT :queue, group_name, :rank, available_at, seq
+FROM jobqueue_job
 WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: find_id
+-- Finds the job that already has a pushed id. An expired one has finished, and only awaits its
+-- deletion.
 -- params: id, now
 SELECT seq, keep_until <= :now AS is_expired FROM jobqueue_job WHERE id = :id;
 

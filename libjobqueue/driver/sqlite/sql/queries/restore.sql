@@ -1,47 +1,67 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs that were read from another store, and the unprocessed job events of its journal
--- (see restore.c). ../schema/ describes the columns. All SQL drivers share the parameter lists,
--- so some parameters are not used here.
+-- Inserting jobs that were read from another store, and that store's unprocessed job events (see
+-- restore.c). ../schema/ describes the columns. All SQL drivers share the parameter lists, so some
+-- parameters are not used here.
+
+-- fragment: stored_state
+-- Every unfinished job is stored as LIVE. The caller then adds it to the table of its actual state,
+-- such as jobqueue_ready.
+CASE WHEN :state IN ({DONE}, {DEAD}) THEN :state ELSE {LIVE} END
+
+-- fragment: stored_died_at
+CASE WHEN :state = {DEAD} THEN :died_at END
+
+-- fragment: stored_key_state
+-- Whether the job waits for its unique key, owns it or has released it.
+CASE
+    WHEN :unique_role = {UNIQUE_SUCCESSOR} THEN {KEY_AWAITED}
+    WHEN :unique_role = {UNIQUE_OWNER} THEN {KEY_OWNED}
+    WHEN :unique_key IS NULL THEN {KEY_OWNED} -- the column's default
+    ELSE {KEY_RELEASED}
+END
 
 -- name: restore_job
--- The column `state` only distinguishes DONE, DEAD and LIVE. The caller adds a LIVE job to the
--- table of ready, delayed or blocked jobs. :unique_role says whether the job owns its unique key,
--- waits for it (a successor), or has released it. A job without a key gets KEY_OWNED, the column's
--- default.
+-- The first four values are converted. Every other column gets the parameter of the same name.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
 -- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
 -- params: unique_role, goes_first, has_attachments, queue, has_detail
 INSERT INTO jobqueue_job (
-    queue, id, name, unique_key, group_name, header, body, awaited, deliveries, failures, crashes,
-    releases, stalls, snoozes, snoozed_since, snoozed_for, fence, enqueued_at, deadline_base,
-    suspensions, rank, version, available_at, reason, rescued, cancel, admission, journaled,
-    tracked, dedup_ms, has_attachments, has_detail, state, died_at, keep_until, key_state
+    state, died_at, key_state, keep_until,
+    queue, id, name, version, header, body,
+    rank, unique_key, group_name, journaled, tracked, dedup_ms,
+    enqueued_at, available_at, deadline_base,
+    deliveries, fence, failures, crashes, releases, suspensions, stalls,
+    snoozes, snoozed_since, snoozed_for,
+    reason, rescued, cancel, admission, awaited, has_attachments, has_detail
 ) VALUES (
-    :queue, :id, :name, :unique_key, :group_name, :header, :body, :awaited, :deliveries, :failures,
-    :crashes, :releases, :stalls, :snoozes, :snoozed_since, :snoozed_for, :fence, :enqueued_at,
-    :deadline_base, :suspensions, :rank, :version, :available_at, :reason, :rescued, :cancel,
-    :admission, :journaled, :tracked, :dedup_ms, :has_attachments, :has_detail,
-    iif(:state IN ({DONE}, {DEAD}), :state, {LIVE}), iif(:state = {DEAD}, :died_at, NULL),
-    nullif(:keep_until, 0),
-    CASE WHEN :unique_role = {UNIQUE_SUCCESSOR} THEN {KEY_AWAITED}
-        WHEN :unique_role = {UNIQUE_OWNER} OR :unique_key IS NULL THEN {KEY_OWNED}
-        ELSE {KEY_RELEASED} END);
+    {stored_state}, {stored_died_at}, {stored_key_state}, nullif(:keep_until, 0),
+    :queue, :id, :name, :version, :header, :body,
+    :rank, :unique_key, :group_name, :journaled, :tracked, :dedup_ms,
+    :enqueued_at, :available_at, :deadline_base,
+    :deliveries, :fence, :failures, :crashes, :releases, :suspensions, :stalls,
+    :snoozes, :snoozed_since, :snoozed_for,
+    :reason, :rescued, :cancel, :admission, :awaited, :has_attachments, :has_detail
+);
 
 -- name: restore_entry
--- Copies one event into the journal, the log from which limits and batches are updated.
--- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
+-- Copies one event unchanged into the journal, the log from which limits and batches are updated.
+-- params: group_name, job_id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
-INSERT INTO jobqueue_journal (queue, group_name, job_id, header, data, kind, old_admission,
-    new_admission, event, reason, job_count, mark)
-VALUES (:queue, :group_name, :id, :header, :data, :kind, :old_admission, :new_admission, :event,
-    :reason, :job_count, :mark);
+INSERT INTO jobqueue_journal (
+    queue, group_name, job_id, header, data, kind,
+    old_admission, new_admission, event, reason, job_count, mark
+) VALUES (
+    :queue, :group_name, :job_id, :header, :data, :kind,
+    :old_admission, :new_admission, :event, :reason, :job_count, :mark
+);
 
 -- name: restore_arrival
--- An arrival is an event that counts the jobs of a group that have begun to wait for a limit.
--- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
+-- Copies an event of the form "3 jobs of the group acme have begun to wait for a limit". SQLite
+-- adds these up in one row for each group.
+-- params: group_name, job_id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
 INSERT INTO jobqueue_arrival (queue, group_name, job_count) VALUES (:queue, :group_name, :job_count)
 ON CONFLICT (queue, group_name) DO UPDATE SET job_count = job_count + :job_count;

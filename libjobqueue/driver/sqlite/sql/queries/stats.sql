@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Lists the queues and counts their jobs by state, for monitoring (see stats.c). Names in braces
--- are constants, or fragments from this file or common.sql.
+-- are constants, or fragments from this file, common.sql or retrying.sql.
+-- include: retrying.sql
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;
@@ -70,4 +71,4 @@ SELECT
     -- Cancelled and retrying jobs are also included in the counts above.
     (SELECT count(*) FROM jobqueue_job
      WHERE queue = :queue AND state = {DEAD} AND reason = {REASON_CANCELLED}) AS cancelled,
-    (SELECT count(*) FROM {retrying_jobs}) AS retrying;
+    (SELECT count(*) FROM ({select_retrying_jobs})) AS retrying;

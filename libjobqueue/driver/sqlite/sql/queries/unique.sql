@@ -40,5 +40,5 @@ SET name = :name,
     deadline_base = :now, -- relative deadlines, such as the expiry, start again
     cancel = 0, -- a cancel request was meant for the old job
     tracked = tracked OR :tracked, -- the result is kept if either push asked for that
-    {reset_counters}
+    {set_never_run}
 WHERE seq = :seq;

@@ -29,7 +29,7 @@ SELECT seq,
 FROM jobqueue_job j
 WHERE id = :id
     -- The mask has a bit for each state that the caller accepts, such as DELAYED or DEAD.
-    AND :state_mask & (1 << {unreserved_state})
+    AND :state_mask & (1 << {unreserved_state(j)})
     -- The job has not run since the caller read it: `fence` grows with each delivery.
     AND CAST(fence AS INTEGER) <= :seen_fence
     AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq);
@@ -66,7 +66,7 @@ SET state = {LIVE},
     -- The job must pass its concurrency and rate limits again. They may have moved it from its
     -- group ("customer-7") to a subgroup (that customer's exports), by appending a suffix.
     group_name = {group_without_suffix},
-    -- They may also have moved it ahead, by lowering its odd sort key to an even one (5 to 4).
-    rank = rank | 1,
-    {reset_counters}
+    -- They may also have moved it ahead of the other jobs of its priority.
+    rank = {unadmitted_rank},
+    {set_never_run}
 WHERE seq = :seq;

@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A job is a row of jobqueue_job. While it waits, it also has a small row, its entry, in one of
+-- these tables:
+--
+--   jobqueue_ready    it can run now
+--   jobqueue_rescued  it can run now, and was recovered from a dead worker
+--   jobqueue_delayed  it is not due yet
+--   jobqueue_blocked  it waits for the concurrency or rate limits of its group, such as a customer
+--
+-- These statements add and remove the entry of the job whose primary key is :seq. The tables are
+-- keyed by the order of delivery, such as `rank` (the priority) and due time, so each statement
+-- reads that key from the job. Names in braces are fragments from common.sql.
+
+-- name: add_to_ready
+-- A job that has a group may become ready only after the group's limits have admitted it. Until
+-- then, this inserts nothing, and the caller blocks the job instead.
+-- params: seq
+INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
+SELECT queue, rank, available_at, seq
+FROM jobqueue_job
+WHERE seq = :seq
+    AND (group_name IS NULL OR {is_admitted});
+
+-- name: add_to_rescued
+-- params: seq
+INSERT INTO jobqueue_rescued (queue, rank, available_at, seq)
+SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq;
+
+-- name: add_to_delayed
+-- params: seq
+INSERT INTO jobqueue_delayed (queue, rank, due, seq)
+SELECT queue, rank, available_at AS due, seq FROM jobqueue_job WHERE seq = :seq;
+
+-- name: add_to_blocked
+-- With :goes_first, the entry gets a rank that sorts ahead of every priority.
+-- params: seq, goes_first
+INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
+SELECT queue,
+    group_name,
+    CASE WHEN :goes_first THEN {front_rank(job)} ELSE job.rank END AS rank,
+    available_at,
+    seq
+FROM jobqueue_job job
+WHERE seq = :seq;
+
+-- name: remove_from_ready
+-- params: seq
+DELETE FROM jobqueue_ready
+WHERE (queue, rank, available_at, seq) = (
+    SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
+);
+
+-- name: remove_from_rescued
+-- params: seq
+DELETE FROM jobqueue_rescued
+WHERE (queue, rank, available_at, seq) = (
+    SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
+);
+
+-- name: remove_from_delayed
+-- params: seq
+DELETE FROM jobqueue_delayed
+WHERE (due, seq) = (SELECT available_at, seq FROM jobqueue_job WHERE seq = :seq);
+
+-- name: remove_from_blocked
+-- The job's row does not say which of the two ranks add_to_blocked has chosen, so is_blocked_entry
+-- tries both.
+-- params: seq
+DELETE FROM jobqueue_blocked
+WHERE (queue, group_name, rank, available_at, seq) = (
+    SELECT entry.queue, entry.group_name, entry.rank, entry.available_at, entry.seq
+    FROM jobqueue_job job
+    CROSS JOIN jobqueue_blocked entry
+    WHERE job.seq = :seq AND {is_blocked_entry(entry, job)}
+);
+
+-- name: make_due
+-- Ends a delay early. It runs between remove_from_delayed and add_to_ready.
+-- params: seq, now
+UPDATE jobqueue_job SET available_at = min(available_at, :now) WHERE seq = :seq;
