@@ -15,7 +15,7 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/kv.sql.inc"
+#include "driver/mysql/sql/queries/admit.sql.inc"
 
 enum { GROUPS_PER_QUERY = 64, MAX_PAUSE_MS = 16 };
 

@@ -50,7 +50,7 @@ static int select_and_lock_job(mysql_store *store, const jobq_attachments *param
         return rc;
     if (!is_fenced(params))
         return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_GET " FOR UPDATE", by_id, row_out);
-    return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_LOCK_FENCED,
+    return jobq__mysql_select_row(store, SQL_ATTACHED_JOB_LOCK_IF_RESERVED,
                                   ARGS(int_arg(jobq__sql_token_seq(params->token)),
                                        int_arg(jobq__sql_token_nonce(params->token)),
                                        bytes_arg(params->worker), bytes_arg(params->id),

@@ -8,7 +8,7 @@
  * reserved, which params->token proves.
  */
 #include "driver/mysql/attachments.h"
-#include "driver/mysql/sql/queries/attachments.sql.inc"
+#include "driver/mysql/sql/queries/attachments_fast.sql.inc"
 
 enum { MAX_WRITES_AT_ONCE = 4 };
 
@@ -17,7 +17,7 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *params)
 {
     enum { NAME, VALUE, NOW };
     jobq__sql_rows *rows;
-    int rc = jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET_FENCED,
+    int rc = jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET_IF_RESERVED,
                                     ARGS(int_arg(jobq__sql_token_seq(params->token)),
                                          int_arg(jobq__sql_token_nonce(params->token)),
                                          bytes_arg(params->worker), bytes_arg(params->id),
@@ -111,7 +111,7 @@ static int try_single_write(mysql_store *store, jobq_attachments *params)
     if (!is_fenced(params) || !sets_one_value || does_more)
         return 0;
     store->in_doubt = true;
-    rc = jobq__mysql_run(store, SQL_ATTACHMENT_SET_FENCED,
+    rc = jobq__mysql_run(store, SQL_ATTACHMENT_SET_IF_RESERVED,
                          ARGS(int_arg(jobq__sql_token_seq(params->token)),
                               int_arg(jobq__sql_token_nonce(params->token)),
                               bytes_arg(params->worker), bytes_arg(params->id),

@@ -8,7 +8,7 @@
  * Jobs with the same time run in the order of their primary key, `seq`.
  */
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/journal.sql.inc"
+#include "driver/mysql/sql/queries/blocked_order.sql.inc"
 
 int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count)
 {

@@ -14,6 +14,7 @@
  * `seq` is a job's primary key.
  */
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/cancel.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 

@@ -10,7 +10,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
 #include "driver/mysql/sql/queries/change_queue.sql.inc"
-#include "driver/mysql/sql/queries/control.sql.inc"
+#include "driver/mysql/sql/queries/update.sql.inc"
 
 /* The columns of SQL_JOBS_TO_CHANGE_GET. */
 enum {

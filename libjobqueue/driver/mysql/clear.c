@@ -12,8 +12,8 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/cancel.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/control.sql.inc"
 
 typedef struct {
     jobq_slice queue;

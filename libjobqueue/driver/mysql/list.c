@@ -2,9 +2,10 @@
  *
  * Finds and lists jobs without reserving them.
  *
- * The query of a listing has two parts (sql/queries/list.sql): a SELECT clause for the form, that
- * is, how much of each job is read, and a FROM clause for the jobs to list. Prepared statements are
- * cached by the address of their SQL, so every combination is a constant in page_queries.
+ * The query of a listing combines a SELECT clause for the form, that is, how much of each job is
+ * read, with a subquery for the keys of the jobs to list (sql/queries/list_page.sql). Prepared
+ * statements are cached by the address of their SQL, so every combination is a constant in
+ * page_queries.
  */
 #include <jobqueue/inspect.h>
 
@@ -13,28 +14,31 @@
 #include "driver/mysql/sql/queries/list.sql.inc"
 #include "driver/mysql/sql/queries/list_blocked.sql.inc"
 #include "driver/mysql/sql/queries/list_dead.sql.inc"
+#include "driver/mysql/sql/queries/list_page.sql.inc"
 
 /* The forms. KEYS_ONLY omits the payload, error, history and result. WITHOUT_LARGE omits only a
  * large body or result. */
 enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
-#define PAGE_QUERIES(from)                                              \
-    SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from, \
-        SQL_PAGE_SELECT_WITHOUT_LARGE " " from
+#define PAGE_QUERY(select, keys, order) select " FROM (" keys ") page " SQL_PAGE_JOIN " " order
+#define PAGE_QUERIES(keys, order)                                 \
+    PAGE_QUERY(SQL_PAGE_SELECT, keys, order),                     \
+        PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_PAYLOAD, keys, order), \
+        PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_LARGE, keys, order)
 
 /* page_queries is indexed by job state. These further listings are numbered after the states. A
  * blocked job is one that waits for a concurrency or rate limit. */
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP, RETRYING };
 
 static const char *const page_queries[][LISTING_FORMS] = {
-    [JOBQ_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
-    [JOBQ_DELAYED] = {PAGE_QUERIES(SQL_PAGE_FROM_DELAYED)},
-    [JOBQ_RESERVED] = {PAGE_QUERIES(SQL_PAGE_FROM_RESERVED)},
-    [JOBQ_DONE] = {PAGE_QUERIES(SQL_PAGE_FROM_DONE)},
-    [JOBQ_DEAD] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD)},
-    [JOBQ_BLOCKED] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED)},
-    [BLOCKED_IN_GROUP] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED_IN_GROUP)},
-    [RETRYING] = {PAGE_QUERIES(SQL_PAGE_FROM_RETRYING)},
-    [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD_IN_ALL_QUEUES)},
+    [JOBQ_READY] = {PAGE_QUERIES(SQL_READY_KEYS, SQL_PAGE_ORDER)},
+    [JOBQ_DELAYED] = {PAGE_QUERIES(SQL_DELAYED_KEYS, SQL_PAGE_ORDER)},
+    [JOBQ_RESERVED] = {PAGE_QUERIES(SQL_RESERVED_KEYS, SQL_PAGE_ORDER)},
+    [JOBQ_DONE] = {PAGE_QUERIES(SQL_DONE_KEYS, SQL_PAGE_ORDER)},
+    [JOBQ_DEAD] = {PAGE_QUERIES(SQL_DEAD_KEYS, SQL_PAGE_ORDER)},
+    [JOBQ_BLOCKED] = {PAGE_QUERIES(SQL_BLOCKED_KEYS, SQL_PAGE_ORDER_BY_GROUP)},
+    [BLOCKED_IN_GROUP] = {PAGE_QUERIES(SQL_BLOCKED_KEYS_IN_GROUP, SQL_PAGE_ORDER_BY_GROUP)},
+    [RETRYING] = {PAGE_QUERIES(SQL_RETRYING_KEYS, SQL_PAGE_ORDER)},
+    [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_DEAD_KEYS_IN_ALL_QUEUES, SQL_PAGE_ORDER)},
 };
 
 typedef struct {

@@ -11,6 +11,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/maintain.sql.inc"
+#include "driver/mysql/sql/queries/rescue.sql.inc"
 #include "util/clock.h"
 
 enum { RETRY_DELAY_MS = 50 }; /* when all due rows are locked */

@@ -8,7 +8,7 @@
  *   the key's owner instead.
  */
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/push.sql.inc"
+#include "driver/mysql/sql/queries/push_conflict.sql.inc"
 
 /* Deletes a finished job whose retention has ended, by its primary key `seq`. With uses_journal,
  * the job's batch or chain must learn of the deletion. The event for that and the DELETE then need

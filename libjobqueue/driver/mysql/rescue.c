@@ -5,7 +5,7 @@
  * this. Each worker takes one transaction, which locks its record and then its jobs.
  */
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/maintain.sql.inc"
+#include "driver/mysql/sql/queries/rescue.sql.inc"
 
 typedef struct {
     int64_t key;            /* jobqueue_worker.worker */

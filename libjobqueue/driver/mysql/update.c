@@ -13,7 +13,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/control.sql.inc"
+#include "driver/mysql/sql/queries/update.sql.inc"
 
 /* The columns of SQL_JOBS_TO_UPDATE_GET. */
 enum {

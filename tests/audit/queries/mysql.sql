@@ -11,7 +11,7 @@ SELECT j.seq, j.id,
     CASE WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_DONE}, {STATE_DEAD})
              AND j.due IS NULL THEN 0
          WHEN IF(j.state_or_worker = {STATE_BLOCKED},
-             ({in_group(j.group_name)}) IS NOT TRUE, j.block_key <> X'') THEN 0
+             ({is_in_group(j.group_name)}) IS NOT TRUE, j.block_key <> X'') THEN 0
          WHEN j.state_or_worker = {STATE_SUCCESSOR}
              AND NOT (j.key_state <=> {KEY_SUCCESSOR} AND {key_has_owner(j)}) THEN 0
          ELSE IFNULL(1 << CASE

@@ -1,49 +1,85 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looks up a job by its id (list.c). The listings in list.sql return the same columns, which
--- ../schema.sql describes.
+-- Looks up a job by its id (list.c). Listings (list_page.sql) return the same columns.
 --
 -- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
+-- The queries join the job `j` with that worker `w`, which is NULL unless its lease is still valid.
 --
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
--- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
--- are reported as ready, even before maintenance has moved them.
+-- The columns that jobq__sql_read_job() reads. Those that can be large are arguments, so that a
+-- query can leave them out.
 j.queue,
-IF(w.worker IS NULL, {unreserved_state}, {RESERVED}), -- the state; `w` is from join_live_worker
-j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
-j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
-{header}, {body}, {error}, {history}, {result},
--- When a finished job will be deleted.
-CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
-                       WHEN {STATE_DEAD} THEN j.keep_until END,
-j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
--- Whether the job owns its unique key, or is the "successor" that waits for it.
-CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER}
-                 WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR} END,
-j.block_key = j.group_name, -- whether it goes ahead of the other jobs that wait for its limit
-j.has_attachments, j.awaited, j.seq, {omitted_bytes}
+-- A job that is due, or whose lease has expired, is reported as ready before maintenance moves it.
+IF(w.worker IS NULL, {reported_state(j)}, {RESERVED}) AS state,
+j.rank, -- encodes the priority
+j.available_at,
+j.id,
+j.name,
+j.version,
+j.unique_key,
+{counter_columns},
+j.died_at,
+j.reason, -- why it died
+j.rescued, -- whether it was taken back from a dead worker
+w.id AS worker_id,
+{lease_expiry(w)} AS reserved_until,
+j.cancel, -- a pending cancel request
+{header} AS header,
+{body} AS body,
+{error} AS error,
+{history} AS history,
+{result} AS result,
+CASE j.state_or_worker
+    WHEN {STATE_DONE} THEN j.due
+    WHEN {STATE_DEAD} THEN j.keep_until
+END AS retained_until,
+j.group_name, -- the jobs with which it shares rate and concurrency limits
+j.admission, -- how it counts against those limits
+j.journaled, -- whether its end is reported to a batch, chain or parent
+j.tracked, -- the push option `track`
+j.dedup_ms, -- the push option `idempotent_for`
+CASE j.key_state
+    WHEN {KEY_OWNER} THEN {UNIQUE_OWNER}
+    WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR} -- it waits for the owner to release the key
+END AS unique_key_role,
+{is_at_front_of_group} AS is_at_front_of_group,
+j.has_attachments, -- whether it has saved progress or signals
+j.awaited, -- the signal or result that it waits for
+j.seq, -- the primary key
+{omitted_bytes} AS omitted_body_bytes
+
+-- fragment: all_columns
+{job_columns(j.header, j.body, j.error, j.history, j.result, 0)}
 
 -- fragment: columns_without_large
 -- Leaves out a large body or result, and reports the size of the omitted body.
-{job_columns(j.header, IF(LENGTH(j.body) > {LARGE_BYTES}, NULL, j.body), j.error, j.history,
+{job_columns(
+    j.header,
+    IF(LENGTH(j.body) > {LARGE_BYTES}, NULL, j.body),
+    j.error,
+    j.history,
     IF(j.state_or_worker = {STATE_DONE} AND LENGTH(j.result) > {LARGE_BYTES}, NULL, j.result),
-    IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
+    IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0)
+)}
 
--- fragment: join_live_worker
--- `w` is NULL unless a worker with a valid lease has reserved the job. lease_expiry uses
--- :server_start, because every worker gets time to reconnect after the server restarts.
-LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
+-- fragment: columns_without_payload
+{job_columns(NULL, NULL, NULL, NULL, NULL, 0)}
 
 -- name: job_find
+-- lease_expiry uses :server_start, because workers get time to reconnect after a server restart.
 -- params: server_start, id, queue
-SELECT {job_columns(j.header, j.body, j.error, j.history, j.result, 0)}
-FROM jobqueue_job j {join_live_worker}
-WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
+SELECT {all_columns}
+FROM jobqueue_job j
+LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
+WHERE j.id = :id
+    AND (:queue IS NULL OR j.queue = :queue);
 
 -- name: job_find_without_large
 -- params: server_start, id, queue
 SELECT {columns_without_large}
-FROM jobqueue_job j {join_live_worker}
-WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
+FROM jobqueue_job j
+LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
+WHERE j.id = :id
+    AND (:queue IS NULL OR j.queue = :queue);

@@ -3,42 +3,35 @@
 -- Writes and reads the journal (journal.h), a table of job events. The coordinator, the code that
 -- applies limits and advances chains and batches, reads the entries, acts on them and deletes them.
 --
--- For example, the jobs of the group "acme" have a concurrency limit, so they start as "blocked". A
--- push adds the entry "3 jobs of acme have become blocked", which is called an "arrival". The
--- coordinator then makes as many of them ready as the limit allows. When one ends, another entry
--- tells the coordinator that the next may run.
+-- For example, the jobs of the group "acme" have a concurrency limit, so they start as "blocked":
 --
--- common.sql explains the notation, and ../schema.sql the columns.
-
--- ---- writing entries ----------------------------------------------------------------------------
-
--- name: journal_add
--- Inserts entries. Each kind uses only some columns (see the C type jobq_journal_entry). An arrival
--- has its group in arrival_group, which is empty in all other entries. One index can thus sort
--- arrivals by group, and the others by age.
+--     kind     arrival_group  group_name  job_count
+--     ARRIVAL  "acme"                     3          three jobs have become blocked
+--     CHANGE   ""             "acme"                 one has ended, so the next may run
 --
+-- Only arrivals have an arrival_group. The index on (queue, arrival_group, seq) therefore sorts
+-- arrivals by group, and all other entries by age. `seq` is the primary key of an entry or a job.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- ---- 1. reading the jobs that entries will describe ---------------------------------------------
+
 -- The journal is never written with INSERT ... SELECT, because MariaDB would then lock the table's
 -- AUTO_INCREMENT counter for the whole statement, and all other writers would wait.
--- params: queue, kind, arrival_group, group, old_admission, new_admission, event, reason, count
--- params: mark, id, header, data
-INSERT INTO jobqueue_journal (queue, kind, arrival_group, group_name, old_admission, new_admission,
-    event, reason, job_count, mark, job_id, header, data)
-VALUES [(:queue, :kind, :arrival_group, :group, :old_admission, :new_admission, :event, :reason,
-    :count, :mark, :id, :header, :data),];
-
--- ---- reading the jobs that entries will describe ------------------------------------------------
 
 -- name: journal_jobs_lock
--- Locks and reads jobs that are about to change, such as delayed jobs that have become due. :seqs
--- are their primary keys.
+-- For jobs that are about to change, such as delayed jobs that have become due.
 -- params: seqs
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
 -- name: expired_dead_lock
--- Locks and reads dead jobs that are about to be deleted because their retention has ended.
+-- For dead jobs that are about to be deleted because their retention has ended.
 -- params: seqs
-SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq IN (:seqs) AND state_or_worker = {STATE_DEAD} AND keep_until <= {now}
+SELECT {journal_columns}
+FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs)
+    AND state_or_worker = {STATE_DEAD}
+    AND keep_until <= {now}
 FOR UPDATE;
 
 -- name: blocked_jobs_get
@@ -47,33 +40,29 @@ FOR UPDATE;
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 
--- ---- keeping blocked jobs in order --------------------------------------------------------------
+-- ---- 2. writing entries -------------------------------------------------------------------------
 
--- name: overtaking_jobs_get
--- Suppose that job A is blocked at 10:05, the server's clock steps back, and job B of the same
--- group is blocked at 10:00. B would overtake A. This query returns each such B with `latest`, here
--- 10:05, which the caller then gives it with available_at_set.
---
--- The subquery finds the last job of the same group (block_key) and priority (rank). It sorts by
--- the columns of the index, so it reads only one index entry.
--- params: ids
-SELECT j.seq, (
-    SELECT b.available_at FROM jobqueue_job b FORCE INDEX (jobqueue_job_state)
-    WHERE b.state_or_worker = {STATE_BLOCKED} AND b.queue = j.queue AND b.block_key = j.block_key
-        AND b.rank = j.rank
-    ORDER BY b.state_or_worker DESC, b.queue DESC, b.block_key DESC, b.rank DESC,
-        b.available_at DESC
-    LIMIT 1) AS latest, j.available_at
-FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)
-WHERE j.id IN (:ids) AND j.state_or_worker = {STATE_BLOCKED}
-HAVING latest > GREATEST(available_at, {now})
-ORDER BY latest;
+-- name: journal_add
+-- The row in [brackets] is repeated for each entry. Each kind uses only some of the columns.
+-- params: queue, kind, arrival_group, group_name, old_admission, new_admission, event, reason
+-- params: job_count, mark, job_id, header, data
+INSERT INTO jobqueue_journal (
+    queue, kind, arrival_group, group_name,
+    old_admission, new_admission, -- how the job counted against its limits before and after
+    event, reason, -- what happened to a job of a batch or chain, and why it died
+    job_count,
+    mark, -- a number of the coordinator's own, which the driver only hands back
+    job_id, header, data -- the job's id, options and result
+) VALUES [(
+    :queue, :kind, :arrival_group, :group_name,
+    :old_admission, :new_admission,
+    :event, :reason,
+    :job_count,
+    :mark,
+    :job_id, :header, :data
+),];
 
--- name: available_at_set
--- params: seqs, available_at
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET available_at = :available_at WHERE seq IN (:seqs);
-
--- ---- reading and deleting entries ---------------------------------------------------------------
+-- ---- 3. reading and deleting entries ------------------------------------------------------------
 
 -- fragment: entry_details
 -- small_data is NULL if an entry's data, such as a job's result, is large. The caller compares

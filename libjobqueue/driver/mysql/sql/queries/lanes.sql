@@ -6,71 +6,88 @@
 -- Jobs that share limits, such as those of the customer "acme", form a group. They are "blocked"
 -- until the limits "admit" them, which makes them ready. If acme's exports have a limit of their
 -- own, they move to a separate waiting line, a "lane", so that they do not hold up its other jobs.
--- Three columns give a job's place:
+-- A lane is stored like a group, with a suffix in its name. block_key sorts the blocked jobs:
 --
---   group_name  the lane: "acme", or "acme" with a suffix for the exports
---   block_key   sorts the blocked jobs by lane. It is normally "acme\0". A job that must go ahead
---               of the rest of its lane has "acme", which sorts first.
---   rank        the priority, as an even number if the job is admitted, and otherwise an odd one
+--     job                          group_name      block_key
+--     a retry that must run first  "acme"          "acme"
+--     a normal job                 "acme"          "acme\0"
+--     an export                    "acme<suffix>"  "acme<suffix>\0"
 --
--- A section in [brackets] is repeated for each element of its list parameters. The empty SELECT
--- before it lets every repetition start with UNION ALL. common.sql explains the notation, and
--- ../schema.sql the columns.
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: peeked_columns
--- What a peek returns for each job. `admission` has flags that say how the job counts against
--- limits, and `seq` is its primary key.
-id, name, header, group_name, admission,
-failures OR crashes OR releases OR suspensions AS was_attempted, enqueued_at,
-block_key = group_name AS goes_first, `rank`, available_at, seq
+id,
+name,
+header,    -- the job's options
+group_name,
+admission, -- flags that say how the job counts against limits
+(failures <> 0 OR crashes <> 0 OR releases <> 0 OR suspensions <> 0) AS was_attempted,
+enqueued_at,
+{is_at_front_of_group} AS goes_first,
+`rank`,    -- encodes the priority, and whether the job is admitted
+available_at,
+seq        -- the primary key
 
 -- fragment: first_jobs_of_lanes(body)
--- For each i, returns the first limits[i] blocked jobs of lanes[i]. Their lane_index is indexes[i],
--- which tells the caller which of its requests a row answers.
+-- Returns the first :limit blocked jobs of each :lane. The section in [brackets] is repeated for
+-- each lane. The empty first SELECT lets every repetition start with UNION ALL.
 SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
-    SELECT CAST(:indexes AS SIGNED), {peeked_columns}, {body}
+    SELECT CAST(:lane_index AS SIGNED) AS lane_index, {peeked_columns}, {body}
     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-    WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {in_group(:lanes)}
-    ORDER BY block_key, `rank`, available_at, seq LIMIT :limits
+    WHERE state_or_worker = {STATE_BLOCKED}
+        AND queue = :queue
+        AND {is_in_group(:lane)}
+    ORDER BY block_key, `rank`, available_at, seq
+    LIMIT :limit
 )]
 
 -- name: blocked_peek
--- params: queue, indexes, lanes, limits
-{first_jobs_of_lanes(NULL)};
+-- params: queue, lane_index, lane, limit
+{first_jobs_of_lanes(NULL AS body)};
 
 -- name: blocked_peek_with_bodies
 -- A separate query, because the server reads a column that is mentioned even if it is not needed.
--- params: queue, indexes, lanes, limits
+-- params: queue, lane_index, lane, limit
 {first_jobs_of_lanes(body)};
 
 -- name: admitted_peek
--- Returns admitted jobs that no worker has reserved yet, for each of :ranks in turn. The caller may
--- block them again, because a limit has changed or more urgent jobs have arrived.
--- params: queue, ranks, limit
+-- Returns admitted jobs that no worker has reserved yet, for each :admitted_rank in turn. The
+-- caller may block them again, because a limit has changed or more urgent jobs have arrived.
+-- params: queue, admitted_rank, limit
 SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
-    SELECT 0, {peeked_columns}, NULL FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-    WHERE state_or_worker = {STATE_READY} AND {in_queue(:queue)} AND `rank` = :ranks
+    SELECT 0 AS lane_index, {peeked_columns}, NULL AS body
+    FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+    WHERE state_or_worker = {STATE_READY}
+        AND {is_in_queue(:queue)}
+        AND `rank` = :admitted_rank
         AND group_name IS NOT NULL
     LIMIT :limit
-)] LIMIT :limit;
+)]
+LIMIT :limit;
 
 -- name: movable_lock
 -- Locks the jobs for jobs_move. The caller uses the columns to skip a job that has changed since
 -- the peek, and to report the move in the journal of job events.
 -- params: seqs, queue
-SELECT seq, available_at, {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED}) AND queue = :queue
+SELECT seq, available_at, {journal_columns}
+FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs)
+    AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED})
+    AND queue = :queue
 FOR UPDATE SKIP LOCKED;
 
 -- name: jobs_move
--- Blocks each job in its new lane, even if it was admitted, so its rank becomes odd. Each parameter
--- is a list with one element per job, which of_this_job picks. MySQL assigns from left to right, so
--- block_key is built from the new group_name.
--- params: seqs, lanes, times, flags, go_first
+-- Blocks each job in its new lane, even if it was admitted. Each parameter is a list with one
+-- element per job, which of_this_job picks.
+-- params: seqs, lanes, due_times, admissions, go_first
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = {STATE_BLOCKED}, `rank` = `rank` | 1, group_name = {of_this_job(:lanes)},
-    available_at = CAST({of_this_job(:times)} AS SIGNED), admission = {of_this_job(:flags)},
+SET state_or_worker = {STATE_BLOCKED},
+    `rank` = {unadmitted_rank},
+    group_name = {of_this_job(:lanes)},
+    available_at = CAST({of_this_job(:due_times)} AS SIGNED),
+    admission = {of_this_job(:admissions)},
+    -- MySQL assigns from left to right, so this uses the new group_name.
     block_key = CONCAT(group_name, IF({of_this_job(:go_first)} = 1, X'', X'00'))
 WHERE seq IN (:seqs);

@@ -1,82 +1,117 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases (lease.c).
+-- Worker records and their leases (lease.c). A worker adds its record, keeps renewing its lease,
+-- and deletes the record when it stops. If the lease expires, maintenance makes the worker's jobs
+-- ready again, and sets `rescued` in its record.
 --
--- If a lease expires, maintenance makes the worker's jobs ready again and sets `rescued` in its
--- record. `running` lists the jobs that the worker has started. ../schema.sql describes the other
--- columns, and common.sql defines the names in braces.
--- A reserved job has its worker's key in state_or_worker, and its nonce is a random number that
--- identifies the reservation. The control version counts pauses, restarts and cancel requests.
+-- Besides its `id`, a worker has a numeric key, the column `worker`. The jobs that it has reserved
+-- have that key in place of a state, in jobqueue_job.state_or_worker.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- fragment: new_worker_key
+-- The time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT would restart
+-- at 1 after TRUNCATE, and collide with the numbers of the job states.
+TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) * 1024 + CONNECTION_ID() % 1024
 
 -- name: worker_add
--- The key is the time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT
--- would restart at 1 after TRUNCATE and collide with the job states, which share
--- jobqueue_job.state_or_worker with these keys. LAST_INSERT_ID() passes the key to the client.
 -- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 INSERT INTO jobqueue_worker
-SET worker = LAST_INSERT_ID(
-        TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) * 1024 + CONNECTION_ID() % 1024),
-    id = :id, lease_expires_at = {now} + :lease, lease = :lease, running = :running, host = :host,
-    pid = :pid, queues = :queues, handlers = :handlers, processes = :processes, label = :label,
-    status = :status, schedules = :schedules, started_at = {now};
+SET worker = LAST_INSERT_ID({new_worker_key}), -- the client gets the key as the insert id
+    id = :id,
+    lease_expires_at = {now} + :lease,
+    lease = :lease,
+    running = :running, -- the jobs that it has started, which count as crashed if the lease expires
+    -- The worker's description of itself:
+    host = :host,
+    pid = :pid,
+    queues = :queues,
+    handlers = :handlers,
+    processes = :processes,
+    label = :label,
+    status = :status,
+    schedules = :schedules,
+    started_at = {now};
 
--- fragment: renew
--- If :host is NULL, the stored description of the worker is kept.
-UPDATE jobqueue_worker
-SET lease_expires_at = {now} + :lease, lease = :lease, running = :running, rescued = 0,
-    host = IFNULL(:host, host), pid = IF(:host IS NULL, pid, :pid),
-    queues = IF(:host IS NULL, queues, :queues), handlers = IF(:host IS NULL, handlers, :handlers),
-    processes = IF(:host IS NULL, processes, :processes), label = IF(:host IS NULL, label, :label),
-    status = IF(:host IS NULL, status, :status),
-    schedules = IF(:host IS NULL, schedules, :schedules)
-WHERE id = :id
+-- fragment: keeps_description
+-- A renewal need not send the worker's description again.
+:host IS NULL
 
--- name: worker_renew
--- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
-{renew};
+-- fragment: set_renewed
+lease_expires_at = {now} + :lease,
+lease = :lease,
+running = :running,
+rescued = 0,
+host = IFNULL(:host, host),
+pid = IF({keeps_description}, pid, :pid),
+queues = IF({keeps_description}, queues, :queues),
+handlers = IF({keeps_description}, handlers, :handlers),
+processes = IF({keeps_description}, processes, :processes),
+label = IF({keeps_description}, label, :label),
+status = IF({keeps_description}, status, :status),
+schedules = IF({keeps_description}, schedules, :schedules)
 
 -- name: worker_renew_unless_rescued
 -- The usual heartbeat. If it matches no row, lease.c finds out why with worker_lock, and then uses
 -- worker_renew or worker_add.
 -- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
-{renew} AND rescued = 0;
-
--- name: worker_restart_lease
--- params: worker, lease
-UPDATE jobqueue_worker SET lease_expires_at = {now} + :lease, lease = :lease WHERE worker = :worker;
+UPDATE jobqueue_worker SET {set_renewed} WHERE id = :id AND rescued = 0;
 
 -- name: worker_lock
 -- params: id
 SELECT rescued FROM jobqueue_worker WHERE id = :id FOR UPDATE;
 
+-- name: worker_renew
+-- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
+UPDATE jobqueue_worker SET {set_renewed} WHERE id = :id;
+
 -- name: renewal_result
--- Returns the time, the number of jobs that the worker has reserved, and the control version.
+-- control_version changes with every pause, restart and cancel request.
 -- params: id
-SELECT {now},
-    (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
-     WHERE j.state_or_worker = (SELECT worker FROM jobqueue_worker WHERE id = :id)),
-    (SELECT control_version FROM jobqueue_control WHERE id = 1);
+SELECT {now} AS now_ms,
+    (SELECT COUNT(*)
+     FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
+     WHERE j.state_or_worker = (SELECT worker FROM jobqueue_worker WHERE id = :id)
+    ) AS reserved_count,
+    (SELECT control_version FROM jobqueue_control WHERE id = 1) AS control_version;
+
+-- name: worker_restart_lease
+-- For a worker that reserves jobs after its lease has expired.
+-- params: worker, lease
+UPDATE jobqueue_worker
+SET lease_expires_at = {now} + :lease,
+    lease = :lease
+WHERE worker = :worker;
 
 -- name: worker_deregister
 -- params: id
 DELETE FROM jobqueue_worker WHERE id = :id AND NOT {has_jobs(jobqueue_worker)};
 
 -- name: worker_reservations
--- Lists a worker's reserved jobs. The fifth column says whether a limit or workflow must be told of
--- the job's outcome.
+-- Lists a worker's reserved jobs.
 -- params: id
-SELECT j.id, j.queue, j.seq, j.nonce, j.group_name IS NOT NULL OR j.journaled, j.cancel
+SELECT j.id,
+    j.queue,
+    j.seq,   -- the primary key
+    j.nonce, -- the random number that identifies the reservation
+    -- Whether the limits of the job's group, or its batch or chain, must be told of its outcome.
+    j.group_name IS NOT NULL OR j.journaled AS reports_outcome,
+    j.cancel -- a pending cancel request
 FROM jobqueue_worker w
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state) ON j.state_or_worker = w.worker
-WHERE w.id = :id ORDER BY j.seq;
+WHERE w.id = :id
+ORDER BY j.seq;
 
 -- name: workers_list
--- Lists the workers that are alive or still have jobs. The last two columns count their started and
--- their reserved jobs. `running` has :token_size bytes for each job.
--- params: token_size
+-- Lists the workers that are alive or still have jobs.
+-- params: bytes_per_running_job
 SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid, w.processes,
-    w.started_at, w.lease_expires_at, w.lease, OCTET_LENGTH(w.running) DIV :token_size,
-    (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
-     WHERE j.state_or_worker = w.worker)
+    w.started_at, w.lease_expires_at, w.lease,
+    OCTET_LENGTH(w.running) DIV :bytes_per_running_job AS running_count,
+    (SELECT COUNT(*)
+     FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
+     WHERE j.state_or_worker = w.worker
+    ) AS reserved_count
 FROM jobqueue_worker w
-WHERE w.lease_expires_at > {now} OR {has_jobs(w)} ORDER BY w.worker;
+WHERE w.lease_expires_at > {now} OR {has_jobs(w)}
+ORDER BY w.worker;

@@ -1,50 +1,81 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists dead jobs, which have failed for good or were cancelled. Each query is a FROM clause, which
--- list.c appends to a SELECT clause of list.sql. It yields the next :limit jobs with their sort
--- keys (sort_*). The "cursor" (:after_*) is the sort key of the previous page's last job. `seq` is
--- a job's primary key.
+-- Chooses one page of dead jobs, which have failed for good or were cancelled. list.c wraps each
+-- query in the clauses of list_page.sql, which sort the jobs and add their columns. All listings
+-- get the same parameters, and use those that they need.
 --
--- {x} inserts a constant or a fragment of this file, an included file or common.sql, which explains
--- the notation.
-
--- include: find.sql
--- include: list.sql
-
--- fragment: dead(index, condition, time)
--- Selects a page of dead jobs. `time` is the column by which `index` sorts dead jobs. The sort key
--- is negated to list the newest job first.
+-- Every listing is sorted by ascending sort_* values. To put the newest job first, these queries
+-- negate its time of death and its primary key (seq):
 --
--- The filter :reason is one reason, 0 for all jobs, or REASON_ANY_FAILURE for all but the cancelled
--- ones. The IN list has the values of that filter which select the row.
-(SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
- FROM jobqueue_job FORCE INDEX ({index})
- WHERE {condition}
-    AND :reason IN (0, reason, IF(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
-    AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
-    AND (:min_age = 0 OR {time} <= {now} - :min_age)
- ORDER BY {time} DESC, seq DESC LIMIT :limit)
+--     seq  died_at  sort_time  sort_seq
+--     8    2000     -2000      -8
+--     5    1000     -1000      -5
+--
+-- The "cursor" (:after_time, :after_seq) has the sort_* values of the previous page's last job.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
--- name: page_from_dead
--- The index begins with (queue, category, died_at). The first branch reads failed jobs, which share
--- CATEGORY_OTHER with live jobs (died_at = 0). The second reads cancelled jobs. The conditions on
--- :reason skip a branch that cannot match.
--- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM (
-    {dead(jobqueue_job_queue, :reason <> {REASON_CANCELLED}
-        AND queue = :queue AND category = {CATEGORY_OTHER} AND died_at > 0, died_at)}
-    UNION ALL
-    {dead(jobqueue_job_queue, :reason IN (0, {REASON_CANCELLED})
-        AND queue = :queue AND category = {CATEGORY_CANCELLED}, died_at)}
-) page {join_page_jobs};
+-- :reason is one cause of death, REASON_ANY_FAILURE, or this for no filter.
+-- constant: ALL_REASONS = 0
 
--- name: page_from_dead_in_all_queues
--- The same two branches on an index that spans all queues: (due_state, due). For a dead job, `due`
--- is when it died, and due_state tells failed from cancelled jobs.
+-- fragment: wants_failed
+:reason <> {REASON_CANCELLED}
+
+-- fragment: wants_cancelled
+:reason IN ({ALL_REASONS}, {REASON_CANCELLED})
+
+-- fragment: has_wanted_reason
+CASE :reason
+    WHEN {ALL_REASONS} THEN TRUE
+    WHEN {REASON_ANY_FAILURE} THEN reason <> {REASON_CANCELLED}
+    ELSE reason = :reason
+END
+
+-- fragment: is_older_than_cursor(time)
+({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
+
+-- fragment: belongs_on_page(time_of_death)
+{has_wanted_reason}
+AND {is_older_than_cursor({time_of_death})}
+AND (:min_age = 0 OR {time_of_death} <= {now} - :min_age)
+
+-- fragment: key_columns
+seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
+
+-- name: dead_keys
+-- Failed and cancelled jobs are in separate ranges of the index on (queue, category, died_at).
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM (
-    {dead(jobqueue_job_due, :reason <> {REASON_CANCELLED} AND due_state = {STATE_DEAD}, due)}
-    UNION ALL
-    {dead(jobqueue_job_due, :reason IN (0, {REASON_CANCELLED}) AND due_state = {DUE_CANCELLED},
-        due)}
-) page {join_page_jobs};
+(SELECT {key_columns}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+ WHERE {wants_failed}
+    AND queue = :queue
+    AND category = {CATEGORY_OTHER}
+    AND died_at > 0 -- this category also has jobs that are not dead
+    AND {belongs_on_page(died_at)}
+ ORDER BY died_at DESC, seq DESC LIMIT :limit)
+UNION ALL
+(SELECT {key_columns}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+ WHERE {wants_cancelled}
+    AND queue = :queue
+    AND category = {CATEGORY_CANCELLED}
+    AND {belongs_on_page(died_at)}
+ ORDER BY died_at DESC, seq DESC LIMIT :limit);
+
+-- name: dead_keys_in_all_queues
+-- The same with the index on (due_state, due), which spans all queues. A dead job's `due` equals
+-- its died_at.
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
+(SELECT {key_columns}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+ WHERE {wants_failed}
+    AND due_state = {STATE_DEAD}
+    AND {belongs_on_page(due)}
+ ORDER BY due DESC, seq DESC LIMIT :limit)
+UNION ALL
+(SELECT {key_columns}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+ WHERE {wants_cancelled}
+    AND due_state = {DUE_CANCELLED}
+    AND {belongs_on_page(due)}
+ ORDER BY due DESC, seq DESC LIMIT :limit);

@@ -1,72 +1,90 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs for a worker (reserve.c). In one transaction, ready_lock and rescued_lock lock and
--- read the first jobs of a queue, and reserve_list or reserve_range assigns them to the worker.
--- `seq` is a job's primary key.
+-- Reserves jobs for a worker (reserve.c). One transaction:
 --
--- A reserved job gets a `nonce`: its seq plus the random :nonce_base. The worker must present the
--- nonce to settle the job, so a late outcome of an earlier reservation has no effect.
+-- 1. locks and reads the first jobs of a queue (ready_lock, rescued_lock);
+-- 2. reads the large bodies of those that the worker takes (bodies_get);
+-- 3. assigns those jobs to the worker (reserve_list or reserve_range).
 --
--- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
--- If that worker's lease expires, the job is "rescued": it becomes ready again, in STATE_RESCUED.
+-- A "rescued" job is ready again because the lease of its previous worker expired.
 --
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
+-- the worker that has reserved it.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
--- fragment: job_columns(include_body)
--- The columns listed in exchange.h.
+-- fragment: job_columns_before_body
+-- What a worker needs to run a job, in the order of exchange.h. ../schema/ describes them.
 seq, `rank`, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
-admission, journaled, tracked, dedup_ms, has_attachments, header, IF({include_body}, body, NULL),
-OCTET_LENGTH(body)
+admission, journaled, tracked, dedup_ms, has_attachments, header
 
--- fragment: first_jobs_locked(state, queue, limit)
--- Locks the first jobs of a queue, in delivery order, that no other transaction has locked.
+-- fragment: scan_queue(state, queue)
+-- Reads a queue's jobs from the index. Their `rank` encodes the priority, and the lowest is first.
+SELECT `rank` AS seen_rank, available_at AS seen_at, seq AS seen_seq, queue AS seen_queue
+FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = {state}
+    AND {is_in_queue({queue})}
+
+-- fragment: lock_first_jobs(state)
+-- Locks the first jobs of a queue that no other transaction has locked.
 --
 -- A locking scan of the index is slow when entries of deleted jobs pile up, as during a backup. So
 -- the subquery, to which FOR UPDATE does not extend, scans without locks. The join then locks each
 -- job by its primary key, and checks that it is still in that state and queue.
-(SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq, queue AS chosen_queue
- FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {state} AND {in_queue({queue})}) chosen
-STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq AND state_or_worker = {state}
-    AND queue = chosen_queue
-ORDER BY chosen_rank, chosen_at, chosen_seq LIMIT {limit}
+SELECT {job_columns_before_body},
+    -- A large body is left out, because the worker may not take this job after all.
+    IF(OCTET_LENGTH(body) <= 8192, body, NULL),
+    OCTET_LENGTH(body)
+FROM ({scan_queue({state}, :queue)}) seen
+STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY)
+    ON seq = seen_seq
+    AND state_or_worker = {state}
+    AND queue = seen_queue
+ORDER BY seen_rank, seen_at, seen_seq
+LIMIT :limit
 FOR UPDATE SKIP LOCKED
-
--- fragment: lock_jobs(state)
--- Large bodies are left out, because some of these jobs may not be reserved after all.
-SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
-FROM {first_jobs_locked({state}, :queue, :limit)}
 
 -- name: ready_lock
 -- params: queue, limit
-{lock_jobs({STATE_READY})};
+{lock_first_jobs({STATE_READY})};
 
 -- name: rescued_lock
 -- params: queue, limit
-{lock_jobs({STATE_RESCUED})};
+{lock_first_jobs({STATE_RESCUED})};
 
 -- name: bodies_get
 -- params: seqs
 SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
--- fragment: mark_reserved(condition)
--- Assigns jobs to :worker. The shared lock keeps maintenance from deleting the worker's record
--- before the commit, which could happen if this process is suspended for a long time.
--- `fence` counts like `deliveries`, but is never reset, so it can serve as a fencing token.
-UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
-    {increment(deliveries)}
-WHERE {condition}
-    AND EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = :worker LOCK IN SHARE MODE)
+-- fragment: set_reserved
+-- :nonce_base is random. The worker must present the nonce with the job's outcome, so a late
+-- outcome of an earlier reservation has no effect.
+state_or_worker = :worker,
+nonce = :nonce_base + seq,
+fence = {plus_one(fence)}, -- the handler's fencing token; unlike `deliveries`, it is never reset
+deliveries = {plus_one(deliveries)}
+
+-- fragment: worker_exists
+-- The shared lock keeps maintenance from deleting the worker's record before the commit, which
+-- could happen if this process is suspended for a long time.
+EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = :worker LOCK IN SHARE MODE)
 
 -- name: reserve_list
 -- params: worker, nonce_base, seqs
-{mark_reserved(seq IN (:seqs))};
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {set_reserved}
+WHERE seq IN (:seqs)
+    AND {worker_exists};
 
 -- name: reserve_range
--- Without the LIMIT, the server would also read and lock the next row.
+-- For jobs with consecutive keys. Without the LIMIT, the server would also lock the next row.
 -- params: worker, nonce_base, first, last, count
-{mark_reserved(seq BETWEEN :first AND :last)} ORDER BY seq LIMIT :count;
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {set_reserved}
+WHERE seq BETWEEN :first AND :last
+    AND {worker_exists}
+ORDER BY seq
+LIMIT :count;
 
 -- name: running_list_set
 -- Records the jobs that the worker has started. They count as crashed if its lease expires.

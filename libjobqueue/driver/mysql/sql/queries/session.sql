@@ -19,7 +19,7 @@ SET SESSION %s = 'READ-COMMITTED',
 
 -- name: snapshot_isolation_disable
 -- If this is on, MariaDB rejects the lock of a row that has changed since the statement began,
--- even in READ COMMITTED. Competing workers do that all the time (try_lock in common.sql).
+-- even in READ COMMITTED. Competing workers do that all the time (try_lock_job in maintain.sql).
 SET SESSION innodb_snapshot_isolation = OFF;
 
 -- name: short_transaction_begin

@@ -13,6 +13,7 @@
 -- {of_this_job(:list)} gives each row its own value: with :seqs (7, 8) and :errors ('a', 'b'),
 -- {of_this_job(:errors)} is 'b' for job 8.
 
+-- include: change_state.sql
 -- include: settle.sql
 
 -- fragment: set_delivery_ended
@@ -73,7 +74,7 @@ SET {set_counters},
     category = {category_of_waiting_job},
     available_at = {now} + CAST({of_this_job(:delays)} AS SIGNED),
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
-    {match_new_state}
+    {set_state_dependent_columns}
 WHERE seq IN (:seqs);
 
 -- name: jobs_mark_dead
@@ -83,7 +84,7 @@ WHERE seq IN (:seqs);
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters},
     {set_delivery_ended},
-    {mark_dead},
+    {set_dead},
     result = IFNULL({of_this_job(:results)}, result)
 WHERE seq IN (:seqs);
 
@@ -104,5 +105,5 @@ SET group_name = IFNULL(:new_group, group_name),
     rescued = 0,
     nonce = 0,
     state_or_worker = {ready_or_blocked}, -- blocked if the job has a group
-    {match_new_state}
+    {set_state_dependent_columns}
 WHERE seq IN (:seqs);

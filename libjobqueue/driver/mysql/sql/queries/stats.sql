@@ -45,7 +45,8 @@ SELECT {now} AS now_ms,
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue) AS queue_capacity,
     {count_jobs(state_or_worker = {STATE_BLOCKED})} AS blocked_count, -- waiting for a limit
     {count_cancelled(:queue)} AS cancelled_count,
-    (SELECT COUNT(*) FROM {retrying_jobs}) AS retrying_count
+    (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_queue)
+     WHERE queue = :queue AND {is_retrying(j)}) AS retrying_count
 FROM (
     SELECT COUNT(*) AS total
     FROM jobqueue_worker w

@@ -4,7 +4,9 @@
 -- owner that has already started, so it stores a "successor" (unique.sql). When the owner releases
 -- the key, the successor becomes the owner and can run.
 --
--- {x} inserts a constant or a fragment of common.sql, which explains the notation.
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- include: change_state.sql
 
 -- name: successor_get
 -- params: queue, key
@@ -21,7 +23,7 @@ WHERE queue = :queue
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET key_state = {KEY_OWNER},
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
-    {match_new_state}
+    {set_state_dependent_columns}
 WHERE seq = :seq
     AND key_state = {KEY_SUCCESSOR}
     AND (group_name IS NULL OR :caller_updates_limits);

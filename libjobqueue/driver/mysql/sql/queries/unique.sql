@@ -12,7 +12,9 @@
 -- that has reserved it. Attachments are its saved progress and signals. ../schema/job.sql describes
 -- all columns.
 --
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- include: change_state.sql
 
 -- name: key_jobs_get
 -- Looks up the owner and the successor of a key, without locking them.
@@ -52,7 +54,7 @@ tracked = (tracked OR :tracked), -- the result is kept if either push asked for 
 available_at = GREATEST({now}, LEAST({requested_time}, {latest_allowed_time})),
 group_name = :group,
 admission = 0, -- it no longer counts against its old group's limits
-{reset_counters}
+{set_never_attempted}
 
 -- fragment: is_caller_prepared
 -- Overwriting a job that has a group or attachments takes further statements. If the job has got
@@ -68,7 +70,7 @@ UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_new_payload},
     -- MySQL assigns from top to bottom, so this sees the new available_at.
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
-    {match_new_state}
+    {set_state_dependent_columns}
 WHERE seq = :seq
     AND queue = :queue
     AND key_state = {KEY_OWNER}
@@ -107,7 +109,7 @@ SET id = :id,
     -- The client caches which queues have a maximum size. If that cache is stale, the NULL makes
     -- the INSERT fail on purpose. The client then reloads the cache and tries again.
     state_or_worker =
-        IF({capacity_version} = :cached_capacity_version, {STATE_SUCCESSOR}, NULL);
+        IF({current_capacity_version} = :cached_capacity_version, {STATE_SUCCESSOR}, NULL);
 
 -- name: key_owner_flag_successor
 -- Tells the transaction that ends the owner to pass the key on.

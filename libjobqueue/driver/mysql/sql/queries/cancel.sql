@@ -1,0 +1,64 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Cancels jobs (cancel.c) and clears queues (clear.c). Cancelling makes a waiting job dead.
+-- For a reserved job, its worker is asked to stop it.
+--
+-- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
+-- the worker that has reserved it.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- include: change_state.sql
+
+-- fragment: key_to_pass_on
+-- The job's unique key, if another job (its "successor") waits for it. The caller gives the key to
+-- that job once this one is gone.
+IF(has_successor, unique_key, NULL)
+
+-- name: unfinished_jobs_lock
+-- Locks the jobs to cancel.
+-- params: ids
+SELECT FIELD(id, :ids) - 1 AS index_in_ids,
+    seq,
+    state_or_worker,
+    history,
+    {key_to_pass_on} AS key_to_pass_on,
+    has_attachments,
+    {journal_columns} -- for reporting the change to the job's limits and its batch
+FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
+WHERE id IN (:ids)
+    AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
+FOR UPDATE;
+
+-- name: waiting_jobs_cancel
+-- :histories has the new history of each job in :seqs, or NULL to keep the old one. set_dead stores
+-- the :reason, and keeps the job for :retention milliseconds.
+-- params: seqs, reason, retention, histories
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {set_dead},
+    history = IFNULL({of_this_job(:histories)}, history)
+WHERE seq IN (:seqs);
+
+-- name: reserved_jobs_request_cancel
+-- Asks the jobs' workers to stop them. GREATEST keeps a cooperative request (1) from replacing a
+-- forced one (2).
+-- params: seqs, cancel
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = GREATEST(cancel, :cancel)
+WHERE seq IN (:seqs);
+
+-- name: reserved_jobs_withdraw_cancel
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = 0 WHERE seq IN (:seqs);
+
+-- name: waiting_jobs_lock
+-- Locks the next jobs that clearing a queue deletes. Attachments are saved progress or signals.
+-- Locked rows are skipped, because another transaction is reserving or changing them.
+-- params: queue, state, limit, keep_if_has_attachments
+SELECT seq, {key_to_pass_on} AS key_to_pass_on, {journal_columns}
+FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = :state
+    AND queue = :queue
+    AND NOT (:keep_if_has_attachments AND has_attachments)
+ORDER BY block_key, `rank`, available_at, seq -- the order of the index
+LIMIT :limit
+FOR UPDATE SKIP LOCKED;

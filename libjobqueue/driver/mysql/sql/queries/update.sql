@@ -1,0 +1,99 @@
+-- SPDX-License-Identifier: MIT
+--
+-- An operator's actions on jobs that are given by id: retry, delete, run now and edit (update.c).
+-- The caller finds the jobs, checks that the action applies to each, and then changes them.
+--
+-- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
+-- the worker that has reserved it.
+--
+-- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+
+-- include: change_state.sql
+
+-- name: unreserved_jobs_find
+-- Finds the primary keys of the jobs to update, without locking. Reserved jobs are left out before
+-- any lock is taken, because an application's transaction can keep them locked for a long time.
+-- params: ids
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
+WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
+
+-- name: jobs_to_update_get
+-- :action (retry, delete or run now) can be applied to the jobs whose error_code is 0. :state_mask
+-- has a bit for each state to act on.
+-- params: ids, seqs, action, state_mask, only_plain
+SELECT FIELD(id, :ids) - 1 AS index_in_ids,
+    CASE
+        -- The job is not "plain": it belongs to a batch or chain, or has saved progress.
+        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
+        WHEN :action = {UPDATE_DELETE} THEN 0
+        -- The dead job's retention has ended.
+        WHEN keep_until <= {now} THEN {ELIMIT}
+        -- Another job owns the unique key. A delayed job is exempt, because it is the owner itself.
+        WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
+        -- The job waits for a signal or a child job, and not just for a time.
+        WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
+        ELSE 0
+    END AS error_code,
+    seq,
+    state_or_worker,
+    keep_until,
+    has_attachments,
+    fence, -- counts deliveries, so the caller sees whether the job has run since it was selected
+    -- If the job is deleted, its unique key goes to the job that waits for it, its "successor".
+    IF(has_successor AND key_state = {KEY_OWNER}, unique_key, NULL) AS key_to_pass_on,
+    {journal_columns} -- for reporting the change to the job's limits and its batch
+FROM jobqueue_job j FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs)
+    AND state_or_worker < {FIRST_WORKER}
+    AND :state_mask & (1 << {reported_state(j)})
+ORDER BY index_in_ids;
+
+-- name: cancelled_jobs_use_capacity
+-- A queue can have a maximum size, towards which cancelled jobs do not count. Before such jobs are
+-- retried, this adds them to the queue's estimated size (capacity.c). If the retry is then refused,
+-- the estimate is too high. That is harmless: a push counts the jobs before reporting a full queue.
+-- params: seqs
+INSERT INTO jobqueue_size_delta (queue, added)
+SELECT j.queue, COUNT(*) FROM jobqueue_job j FORCE INDEX (PRIMARY)
+STRAIGHT_JOIN jobqueue_capacity c ON c.queue = j.queue AND c.capacity > 0
+WHERE j.seq IN (:seqs) AND j.reason = {REASON_CANCELLED}
+GROUP BY j.queue;
+
+-- name: dead_job_retry
+-- Requeues a dead job as if it had just been pushed. It becomes ready or, if it has a group,
+-- blocked until the group's limits let it run. The job takes its unique key again, so the statement
+-- fails with a duplicate key if another job has taken that.
+-- params: seq
+UPDATE jobqueue_job
+SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
+    {set_never_attempted},
+    available_at = {now},
+    group_name = {group_without_suffix}, -- the group with which it was pushed
+    state_or_worker = {ready_or_blocked},
+    {set_state_dependent_columns},
+    reason = 0,
+    died_at = 0,
+    keep_until = NULL
+WHERE seq = :seq;
+
+-- name: expiry_delete
+-- Removes a dead job from jobqueue_expiry, which schedules its deletion for the time keep_until.
+-- params: seq, keep_until
+DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;
+
+-- name: job_expiries_delete
+-- Like expiry_delete, for several jobs.
+-- params: seqs
+DELETE e FROM jobqueue_job j FORCE INDEX (PRIMARY)
+STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
+    ON e.keep_until = j.keep_until AND e.seq = j.seq
+WHERE j.seq IN (:seqs);
+
+-- name: job_history_get
+-- Locks a job for job_edit, which also records the edit in the job's history.
+-- params: id
+SELECT seq, history FROM jobqueue_job WHERE id = :id FOR UPDATE;
+
+-- name: job_edit
+-- params: seq, header, body, history
+UPDATE jobqueue_job SET header = :header, body = :body, history = :history WHERE seq = :seq;
