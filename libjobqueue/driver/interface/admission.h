@@ -19,6 +19,7 @@
 
 /* The flags that are stored with each job. */
 enum {
+    JOBQ_ADMISSION_NONE = 0,     /* the job counts against no limit */
     JOBQ_ADMISSION_ADMITTED = 1, /* the job may be ready or reserved */
     JOBQ_ADMISSION_ORDERED = 2,  /* the job keeps its turn while it waits for a retry */
     /* A rate limit has allowed one start, so a second delivery needs a new admission. Drivers only

@@ -39,6 +39,8 @@ enum {
     RDS_META_ADMISSION_UNIT = 8 /* the rest: JOBQ_ADMISSION_*, how it counts against limits */
 };
 
+enum { RDS_NO_REASON = 0 }; /* stored as the reason of death of a job that is not dead */
+
 /* Flags of an encoded job. The first five say which optional parts it has. */
 enum {
     RDS_CUSTOM_ID = 1,

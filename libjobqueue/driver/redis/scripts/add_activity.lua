@@ -16,42 +16,56 @@
 --- @include "includes/activity"
 --- @include "includes/base"
 
-local ID_ARGS = 5 -- the arguments before the sums
-local PEAK, DATA = JOBQ_ACTIVITY_SUMS + 1, JOBQ_ACTIVITY_SUMS + 2 -- positions in a value
-local ENTRY_ARGS = ID_ARGS + DATA -- the data comes last, so DATA is also the length of a value
+local ARGS_PER_ENTRY = 11
 
--- Merges two lists of the form {sums..., peak, data}, and returns the string to store. `stored` is
--- empty for a new entry.
-local function merge_values(stored, given)
-    local merged = {}
-    for i = 1, JOBQ_ACTIVITY_SUMS do
-        merged[i] = string.format('%.0f', (stored[i] or 0) + given[i])
-    end
-    merged[PEAK] = string.format('%.0f', math.max(stored[PEAK] or 0, given[PEAK]))
-    merged[DATA] = given[DATA]
-    return table.concat(merged, ' ')
+local function parse_entry(kind, name, time, label, weight, sum1, sum2, sum3, sum4, peak, data)
+    return {
+        kind = kind,
+        name = name,
+        id = format_activity_id(weight, time, name, label),
+        time = time,
+        sums = {sum1, sum2, sum3, sum4},
+        peak = peak,
+        data = data,
+    }
 end
 
-local retention_of_key = {}
+local function merge_with_stored(entry)
+    local stored_sums, stored_peak = read_activity_value(entry.kind, entry.id)
+    if stored_sums then
+        for i, stored_sum in ipairs(stored_sums) do
+            entry.sums[i] = entry.sums[i] + stored_sum
+        end
+    end
+    entry.peak = math.max(stored_peak or 0, entry.peak)
+end
+
+local function retention_of_kind(kind)
+    if tonumber(kind) == JOBQ_ACTIVITY_METRICS then
+        return JOBQ__ACTIVITY_RETENTION_MS
+    end
+    return JOBQ__SUMMARY_RETENTION_MS
+end
 
 allow_writes_at_maxmemory(PREFIX)
-for arg = 1, #ARGV, ENTRY_ARGS do
-    local kind, name, at, label, weight = unpack(ARGV, arg, arg + ID_ARGS - 1)
-    local value = {unpack(ARGV, arg + ID_ARGS, arg + ENTRY_ARGS - 1)}
-    local id = weight .. ' ' .. at .. ' ' .. name .. '\0' .. label
-    local is_metric = tonumber(kind) == JOBQ_ACTIVITY_METRICS
-    local retention_ms = is_metric and JOBQ__ACTIVITY_RETENTION_MS or JOBQ__SUMMARY_RETENTION_MS
 
-    call('HSET', activity_values_key(kind), id,
-        merge_values(read_activity_value(kind, id), value))
-    retention_of_key[activity_values_key(kind)] = retention_ms
-    -- Index the entry for all queues ('') and for its own.
-    for _, index in ipairs({activity_index_key(kind, ''), activity_index_key(kind, name)}) do
-        call('ZADD', index, at, id)
-        retention_of_key[index] = retention_ms
-    end
+local kind_by_written_key = {}
+for arg = 1, #ARGV, ARGS_PER_ENTRY do
+    local entry = parse_entry(unpack(ARGV, arg, arg + ARGS_PER_ENTRY - 1))
+    local values_key = activity_values_key(entry.kind)
+    local index_of_all_queues = activity_index_key(entry.kind, '')
+    local index_of_queue = activity_index_key(entry.kind, entry.name)
+
+    merge_with_stored(entry)
+    call('HSET', values_key, entry.id, format_activity_value(entry.sums, entry.peak, entry.data))
+    call('ZADD', index_of_all_queues, entry.time, entry.id)
+    call('ZADD', index_of_queue, entry.time, entry.id)
+
+    kind_by_written_key[values_key] = entry.kind
+    kind_by_written_key[index_of_all_queues] = entry.kind
+    kind_by_written_key[index_of_queue] = entry.kind
 end
 
-for key, retention_ms in pairs(retention_of_key) do
-    call('PEXPIRE', key, retention_ms + MINUTE_MS)
+for key, kind in pairs(kind_by_written_key) do
+    call('PEXPIRE', key, retention_of_kind(kind) + MINUTE_MS)
 end

@@ -31,70 +31,106 @@
 --- @include "includes/store_ready"
 --- @include "includes/streams"
 
-local FIRST_WRITE = 9
-local queue, id, now = KEYS[1], ARGV[1], current_time()
-local only_new, wants_all, next_awaited = ARGV[2] == '1', ARGV[3] == '1', ARGV[4]
-local consumer, priority, entry_id, delivery_count = ARGV[5], ARGV[6], ARGV[7], tonumber(ARGV[8])
-local requires_lease, has_writes = consumer ~= '', #ARGV >= FIRST_WRITE
-local hash = attachments_key(queue, id)
+local FIRST_WRITE_ARG = 9
 
--- Step 1: check, because Redis cannot roll back.
+local queue = KEYS[1]
+local id = ARGV[1]
+local only_new_keys = ARGV[2] == '1'
+local returns_all = ARGV[3] == '1'
+local key_to_await = ARGV[4]
+local consumer = ARGV[5]
+local priority = ARGV[6]
+local entry_id = ARGV[7]
+local delivery_count = tonumber(ARGV[8])
+
+local now = current_time()
+local hash = attachments_key(queue, id)
+local caller_is_worker = consumer ~= ''
+local has_writes = #ARGV >= FIRST_WRITE_ARG
+local has_changes = has_writes or key_to_await ~= ''
+
+local function would_overwrite()
+    for arg = FIRST_WRITE_ARG, #ARGV, 2 do
+        if call('HEXISTS', hash, ARGV[arg]) == 1 then
+            return true
+        end
+    end
+    return false
+end
+
+local function is_among_writes(key)
+    for arg = FIRST_WRITE_ARG, #ARGV, 2 do
+        if ARGV[arg] == key then
+            return true
+        end
+    end
+    return false
+end
+
+local function apply_writes()
+    for arg = FIRST_WRITE_ARG, #ARGV, 2 do
+        local key = ARGV[arg]
+        local value = ARGV[arg + 1]
+        if value == '' then
+            call('HDEL', hash, key)
+        else
+            call('HSET', hash, key, value:sub(2)) -- without the '='
+        end
+    end
+end
+
+-- Step 1: check everything first, because Redis cannot roll back.
 local record -- the job, if this call writes and the job is delayed, blocked, done or dead
-if requires_lease then
+if caller_is_worker then
     local job = read_reserved(queue .. ':p' .. priority, entry_id, consumer, delivery_count)
     if not job or id_and_key(job, priority, entry_id) ~= id then
         return {RDS_ATTACHMENTS_LEASE_LOST, now}
     end
 else
     local location = locate(queue, id)
+    if not location then
+        return {RDS_ATTACHMENTS_NOT_FOUND, now}
+    end
     if has_writes and location == IN_RECORDS then
         record = read_record(queue, id)
     end
-    if not location or (record and record.state == JOBQ_DONE) then
+    if record and record.state == JOBQ_DONE then
         return {RDS_ATTACHMENTS_NOT_FOUND, now}
     end
 end
-
--- `awaited` is the key that the job awaits, if any. Step 3 updates and stores it.
-local awaited, writes_awaited_key = awaited_key(queue, id), false
-for i = FIRST_WRITE, #ARGV, 2 do
-    if only_new and call('HEXISTS', hash, ARGV[i]) == 1 then
-        return {RDS_ATTACHMENTS_KEY_EXISTS, now}
-    end
-    writes_awaited_key = writes_awaited_key or ARGV[i] == awaited
+local awaited_before = awaited_key(queue, id)
+if only_new_keys and would_overwrite() then
+    return {RDS_ATTACHMENTS_KEY_EXISTS, now}
 end
 
 -- Step 2: write.
-local has_changes = has_writes or next_awaited ~= ''
-if requires_lease or writes_awaited_key then
+local ends_wait = is_among_writes(awaited_before)
+if caller_is_worker or ends_wait then
     -- These writes let a job continue, which helps to drain a full server.
     allow_writes_at_maxmemory(queue)
 elseif has_changes then
     fail_at_maxmemory(queue)
 end
-for i = FIRST_WRITE, #ARGV, 2 do
-    local key, value = ARGV[i], ARGV[i + 1]
-    if value == '' then
-        call('HDEL', hash, key)
-    else
-        call('HSET', hash, key, value:sub(2)) -- without the '='
-    end
-end
+apply_writes()
 
--- Step 3: update the awaited key. The job's worker replaces it with ARGV[4], unless that key
--- already has a value and there is nothing to wait for. Other callers can only end a wait.
-local awaited_value = next_awaited ~= '' and call('HGET', hash, next_awaited)
-if requires_lease then
-    awaited = not awaited_value and next_awaited
-elseif writes_awaited_key then
-    awaited = nil
+-- Step 3: store which key the job awaits now. Only its worker can start a wait, and there is
+-- nothing to wait for if the key already has a value. Other callers can only end a wait.
+local awaited_value = key_to_await ~= '' and call('HGET', hash, key_to_await)
+local awaited_now
+if caller_is_worker and not awaited_value then
+    awaited_now = key_to_await
+elseif not caller_is_worker and not ends_wait then
+    awaited_now = awaited_before
 end
 if has_changes then
-    call('HSET', hash, AWAITED_FIELD, awaited or '')
+    call('HSET', hash, AWAITED_FIELD, awaited_now or '')
     call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
 end
 
-if writes_awaited_key and record and record.state == JOBQ_DELAYED then
+-- Step 4: resume the job if it has got what it was waiting for.
+if ends_wait and record and record.state == JOBQ_DELAYED then
     end_delay(queue, id, record)
 end
-return {RDS_ATTACHMENTS_OK, now, awaited_value, wants_all and call('HGETALL', hash) or {}}
+
+local all_attachments = returns_all and call('HGETALL', hash) or {}
+return {RDS_ATTACHMENTS_OK, now, awaited_value, all_attachments}

@@ -20,8 +20,10 @@
 --                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
 --                - that item, for the job that runs the failure callback
 --
--- Returns one result per job: 0 if it is now dead or deleted, JOBQ_EEXISTS if it is reserved (this
--- is no failure; any request was stored), or JOBQ_ENOTFOUND if it is missing, finished or skipped.
+-- Returns one result per job:
+--   JOBQ_OK         it is now dead or deleted
+--   JOBQ_EEXISTS    it is reserved; this is no failure, and any request was stored
+--   JOBQ_ENOTFOUND  it is missing, finished or skipped
 --
 -- A ready or reserved job is an "entry" in the stream of its priority, and its location is
 -- "priority:entry id". Any other job is a "record" in the hash :jobs, with the location IN_RECORDS.
@@ -30,6 +32,7 @@
 --- @include "includes/base"
 --- @include "includes/bulk_delete"
 --- @include "includes/delete_job"
+--- @include "includes/delivery"
 --- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/journal"
@@ -42,35 +45,36 @@
 --- @include "includes/streams"
 --- @include "includes/unique_key"
 
-local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
-local history_entry, deletes = ARGV[3], ARGV[4] == '1'
-local only_reserved, removes_request = ARGV[5] == '1', ARGV[6] == '1'
+local FIRST_JOB_ARG = 8
+local ARGS_PER_JOB = 3
+
+local queue = KEYS[1]
+local request = tonumber(ARGV[1])
+local reason = tonumber(ARGV[2])
+local history_entry = ARGV[3]
+local deletes = ARGV[4] == '1'
+local only_reserved = ARGV[5] == '1'
+local removes_request = ARGV[6] == '1'
 local skip_with_attachments = ARGV[7] == '1' and key_exists(queue .. ':attached')
 local must_notify = has_waiters(queue) -- whether any client is waiting for a job to end
 
--- The functions below return the result for one `target`, a job to cancel. It has the fields `id`,
--- `location`, `retention_ms` and optionally `failure_hook_arg`, the index of its push item in ARGV.
-
--- `stored` is the job's record, or a table that describes its entry.
-local function delete(target, stored)
-    stored.id = target.id
-    delete_jobs(queue, {stored})
-    return 0
-end
+-- A `target` is a job to cancel. It has the fields `id`, `location`, `retention_ms` and optionally
+-- `failure_hook_arg`, the index of its push item in ARGV.
 
 -- Stores a job as dead, after the caller has deleted its record or entry. `meta` is its decoded
--- metadata, and `job` is the encoded job. `limit_flags`, from admission_of(), say how the job has
+-- metadata, and `job` is the encoded job. The `admission` flags say how the job has
 -- counted against concurrency and rate limits.
-local function mark_dead(target, priority, meta, job, limit_flags)
+local function mark_dead(target, priority, meta, job, admission)
     local id = target.id
-    -- Log an event, so that limits stop counting the job (flags 0) and its batch or chain reacts.
-    journal_change(queue, job, limit_flags, 0, JOBQ_JOB_EVENT_DEAD, reason)
+    -- Log an event, so that limits stop counting the job and its batch or chain reacts.
+    journal_change(queue, job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
     end
     release_unique_key(queue, unique_key_of(job), id)
     stop_awaiting(queue, id) -- the job may have been waiting for a signal or for child jobs
+
     store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(),
         target.retention_ms)
     if must_notify then
@@ -79,20 +83,56 @@ local function mark_dead(target, priority, meta, job, limit_flags)
     if target.failure_hook_arg then
         store_failure_hook(target.failure_hook_arg)
     end
-    return 0
 end
 
 -- Cancels a delayed or blocked job.
 local function cancel_record(target)
     local record = read_record(queue, target.id)
-    if only_reserved or not record or record.is_corrupt or not is_waiting(record) then
+    local is_cancellable = record and not record.is_corrupt and is_waiting(record)
+    if only_reserved or not is_cancellable then
         return JOBQ_ENOTFOUND
-    elseif deletes then
-        return delete(target, record)
     end
-    delete_waiting_record(queue, target.id, record)
-    local limit_flags = admission_of(record.meta)
-    return mark_dead(target, record.priority, decode_meta(record.meta), record.job, limit_flags)
+
+    if deletes then
+        record.id = target.id
+        delete_jobs(queue, {record})
+    else
+        delete_waiting_record(queue, target.id, record)
+        local admission = admission_of(record.meta)
+        mark_dead(target, record.priority, decode_meta(record.meta), record.job, admission)
+    end
+    return JOBQ_OK
+end
+
+-- A ready job may have run before on a worker that died. Its progress and its crash counts are then
+-- stored under its location. They would be deleted with the entry, so they are carried over.
+local function mark_ready_job_dead(target, job, encoded_meta, delivery_count)
+    local location = target.location
+    local priority, entry_id = split_location(location)
+    local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+    local rescue_counters = call('HGET', queue .. ':rescued', location)
+    local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+    local admission = admission_of(current_meta(queue, location, encoded_meta))
+
+    delete_entry(queue, location)
+    if progress then
+        call('HSET', queue .. ':detail', RESULT_PREFIX .. target.id, progress)
+    end
+    if rescue_counters then
+        merge_rescue_counters(meta, rescue_counters)
+    end
+    mark_dead(target, priority, meta, job, admission)
+end
+
+-- Stores or removes the cancel request of a reserved job. A soft request never replaces a hard one.
+local function update_request(location, encoded_meta)
+    if request == JOBQ_CANCEL_NONE and not removes_request then
+        return
+    end
+    local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
+    local new_request = removes_request and JOBQ_CANCEL_NONE or strongest
+    allow_writes_at_maxmemory(queue)
+    call('HSET', queue .. ':delivery', location, new_request)
 end
 
 -- Cancels a ready job, or updates the cancel request of a reserved one.
@@ -107,35 +147,18 @@ local function cancel_entry(target)
 
     local consumer, delivery_count = read_pending(stream, entry_id)
     if worker_of(consumer) then -- the job is reserved
-        if request > 0 or removes_request then
-            -- The hash :delivery has the request under the location. A soft request never replaces
-            -- a hard one.
-            local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
-            allow_writes_at_maxmemory(queue)
-            call('HSET', queue .. ':delivery', location, removes_request and 0 or strongest)
-        end
+        update_request(location, encoded_meta)
         return JOBQ_EEXISTS
     elseif only_reserved then
         return JOBQ_ENOTFOUND
-    elseif deletes then
-        return delete(target, {location = location, job = job, meta = encoded_meta})
     end
 
-    -- The job is ready, but may have run before on a worker that died. Its progress and its crash
-    -- and stall counts are then stored under its location. delete_entry() removes them, so they are
-    -- read first and carried over to the dead job.
-    local meta = decode_meta(encoded_meta, entry_id, delivery_count)
-    local rescue_counters = call('HGET', queue .. ':rescued', location)
-    local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
-    local limit_flags = admission_of(current_meta(queue, location, encoded_meta))
-    delete_entry(queue, location)
-    if progress then
-        call('HSET', queue .. ':detail', RESULT_PREFIX .. target.id, progress)
+    if deletes then
+        delete_jobs(queue, {{id = target.id, location = location, job = job, meta = encoded_meta}})
+    else
+        mark_ready_job_dead(target, job, encoded_meta, delivery_count)
     end
-    if rescue_counters then
-        merge_rescue_counters(meta, rescue_counters)
-    end
-    return mark_dead(target, priority, meta, job, limit_flags)
+    return JOBQ_OK
 end
 
 local function cancel(target)
@@ -150,12 +173,14 @@ local function cancel(target)
     return cancel_entry(target)
 end
 
-local FIRST_JOB_ARG, JOB_ARGS = 8, 3
-local results, arg = {}, FIRST_JOB_ARG
+local results = {}
+local arg = FIRST_JOB_ARG
 while ARGV[arg] do
-    local id, retention_ms, has_hook = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2] == '1'
+    local id = ARGV[arg]
+    local retention_ms = tonumber(ARGV[arg + 1])
+    local has_hook = ARGV[arg + 2] == '1'
     local target = {id = id, location = locate(queue, id), retention_ms = retention_ms}
-    arg = arg + JOB_ARGS
+    arg = arg + ARGS_PER_JOB
     if has_hook then
         target.failure_hook_arg = arg
         arg = arg + RDS_ITEM_ARGS

@@ -10,7 +10,9 @@
 
 --- @include "includes/base"
 
-local queue, capacity, mode = KEYS[1], ARGV[1], ARGV[2]
+local queue = KEYS[1]
+local capacity = ARGV[1]
+local mode = ARGV[2]
 
 if mode == 'read' then
     return call('GET', queue .. ':capacity') or '0'

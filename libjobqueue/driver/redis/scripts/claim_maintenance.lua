@@ -22,24 +22,39 @@
 
 --- @include "includes/base"
 
-local limit, now = ARGV[1], current_time()
+local limit = ARGV[1]
+local now = current_time()
 local claimed_until = now + MINUTE_MS
 local due_key = PREFIX .. ':due'
-local next_due = call('ZRANGEBYSCORE', due_key, '(' .. now, '+inf', 'WITHSCORES', 'LIMIT', 0, 1)[2]
-local reply = {now, claimed_until, tonumber(next_due or 0)}
 
-for _, schedule in ipairs({':queues', ':due', ':active_queues', ':route_checks'}) do
-    local members = call('ZRANGEBYSCORE', PREFIX .. schedule, '-inf', now, 'LIMIT', 0, limit)
-    if members[1] then
+-- Returns 0 if no queue is due in the future.
+local function next_future_due_time()
+    local _, score =
+        unpack(call('ZRANGEBYSCORE', due_key, '(' .. now, '+inf', 'WITHSCORES', 'LIMIT', 0, 1))
+    return tonumber(score or 0)
+end
+
+-- Claims the due members of a schedule, and returns them.
+local function claim(key)
+    local members = call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, limit)
+    if #members > 0 then
         allow_writes_at_maxmemory(PREFIX)
     end
     for _, member in ipairs(members) do
-        call('ZADD', PREFIX .. schedule, claimed_until, member)
-        -- Also make the queue due, in case its entry in :due was lost.
-        if schedule == ':queues' then
-            call('ZADD', due_key, 'LT', now, member)
-        end
+        call('ZADD', key, claimed_until, member)
     end
-    reply[#reply + 1] = members
+    return members
 end
-return reply
+
+local next_due_at = next_future_due_time()
+
+local queues = claim(PREFIX .. ':queues')
+-- Also make these queues due, in case their entries in :due were lost.
+for _, name in ipairs(queues) do
+    call('ZADD', due_key, 'LT', now, name)
+end
+
+local due_queues = claim(due_key)
+local active_queues = claim(PREFIX .. ':active_queues')
+local routes = claim(PREFIX .. ':route_checks')
+return {now, claimed_until, next_due_at, queues, due_queues, active_queues, routes}

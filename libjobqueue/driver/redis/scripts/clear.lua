@@ -17,7 +17,7 @@
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/delete_job"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/metadata"
@@ -26,13 +26,16 @@
 --- @include "includes/streams"
 --- @include "includes/unique_key"
 
-local MAX_BYTES, PAGE_SIZE = 16777216, 50
-local queue, limit = KEYS[1], tonumber(ARGV[1])
-local deleted, bytes_deleted, has_waiting_clients = 0, 0, has_waiters(queue)
+local MAX_BYTES = 16 * 1024 * 1024
+local PAGE_SIZE = 50
 
-if ARGV[2] == '1' and key_exists(queue .. ':attached') then
-    return {0, 0}
-end
+local queue = KEYS[1]
+local limit = tonumber(ARGV[1])
+local refuses_attachments = ARGV[2] == '1'
+local has_waiting_clients = has_waiters(queue)
+
+local deleted = 0
+local bytes_deleted = 0
 
 local function limit_reached()
     return deleted >= limit or bytes_deleted > MAX_BYTES
@@ -57,53 +60,57 @@ end
 -- where the job was: "stream number:entry id", or IN_RECORDS for the hash :jobs. `admission` has
 -- the flags with which it counted against concurrency and rate limits.
 local function finish_deletion(location, id, job, admission)
-    -- Log that the flags are now 0, so that a worker gives the job's share of a limit to another.
-    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
+    -- Log the deletion, so that a worker gives the job's share of a limit to another.
+    journal_change(queue, job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
     call('ZREM', queue .. ':retrying', id)
     if has_waiting_clients then
         notify_finished(queue, location, id)
     end
-    deleted, bytes_deleted = deleted + 1, bytes_deleted + #job
+    deleted = deleted + 1
+    bytes_deleted = bytes_deleted + #job
 end
 
--- ---- ready jobs ---------------------------------------------------------------------------------
-
--- Deletes the ready jobs of one stream: first the returned ones, then those that were never read. A
--- queue has separate streams for its priorities, and priorities() returns their numbers.
-local function clear_stream(stream_no)
-    local stream = queue .. ':p' .. stream_no
-
-    -- `job` is nil for a pending entry that was deleted manually.
-    local function delete_ready(entry_id, job, encoded_meta)
-        local location = stream_no .. ':' .. entry_id
-        local admission = job and admission_of(current_meta(queue, location, encoded_meta))
+-- `job` is nil for a pending entry that was deleted manually.
+local function delete_ready(stream_no, entry_id, job, encoded_meta)
+    local location = stream_no .. ':' .. entry_id
+    if not job then
         delete_entry(queue, location)
-        if job then
-            finish_deletion(location, id_and_key(job, stream_no, entry_id), job, admission)
-        end
+        return
     end
+    local id = id_and_key(job, stream_no, entry_id)
+    local admission = admission_of(current_meta(queue, location, encoded_meta))
+    delete_entry(queue, location)
+    finish_deletion(location, id, job, admission)
+end
 
-    for _, consumer in ipairs({RESCUED, REQUEUED}) do
-        delete_pages(function(count) return pending_of(stream, consumer, count) end,
-            function(pending) delete_ready(pending[1], read_entry(stream, pending[1])) end)
+-- Deletes the jobs of a stream that are pending for RESCUED or REQUEUED.
+local function clear_returned(stream_no, consumer)
+    local stream = queue .. ':p' .. stream_no
+    local function read_page(count)
+        return pending_of(stream, consumer, count)
     end
+    delete_pages(read_page, function(pending)
+        local entry_id = pending[1]
+        delete_ready(stream_no, entry_id, read_entry(stream, entry_id))
+    end)
+end
+
+-- Deletes the jobs of a stream that no worker has read yet.
+local function clear_undelivered(stream_no)
+    local stream = queue .. ':p' .. stream_no
     local last_delivered = last_delivered_id(stream)
-    if last_delivered then
-        delete_pages(function(count) return entries_after(stream, last_delivered, count) end,
-            function(entry) delete_ready(entry[1], decode_entry(entry[2])) end)
+    if not last_delivered then -- the stream or its consumer group is missing
+        return
     end
-end
-
--- ---- delayed and blocked jobs -------------------------------------------------------------------
-
-local function read_delayed(count)
-    return call('ZRANGE', queue .. ':delayed', 0, count - 1)
-end
-
-local function read_blocked(count)
-    return call('ZRANGE', queue .. ':blocked', 0, count - 1)
+    local function read_page(count)
+        return entries_after(stream, last_delivered, count)
+    end
+    delete_pages(read_page, function(entry)
+        local entry_id, fields = unpack(entry)
+        delete_ready(stream_no, entry_id, decode_entry(fields))
+    end)
 end
 
 -- Deletes a delayed or blocked job. Its record may be gone since the page was read: deleting the
@@ -116,30 +123,36 @@ local function delete_record(id)
     end
 end
 
--- The index entry is removed even if it has no record, so that the next page makes progress.
-local function delete_delayed(id)
-    call('ZREM', queue .. ':delayed', id)
-    delete_record(id)
+-- Deletes the jobs in the sorted set ':delayed' or ':blocked'.
+local function clear_index(index)
+    local function read_page(count)
+        return call('ZRANGE', queue .. index, 0, count - 1)
+    end
+    delete_pages(read_page, function(member)
+        local id = index == ':blocked' and id_of_member(member) or member
+        -- The member is removed even if it has no record, so that the next page makes progress.
+        call('ZREM', queue .. index, member)
+        delete_record(id)
+    end)
 end
 
-local function delete_blocked(member)
-    call('ZREM', queue .. ':blocked', member)
-    delete_record(id_of_member(member))
+if refuses_attachments and key_exists(queue .. ':attached') then
+    return {0, 0}
 end
-
--- ---- main ---------------------------------------------------------------------------------------
-
 allow_writes_at_maxmemory(queue)
 
 -- Deleting a job can make its successor (a job that waits for its unique key) ready in a stream
 -- that has already been cleared, so the loop may have to repeat.
-local has_successors = call('EXISTS', queue .. ':successor') == 1
+local has_successors = key_exists(queue .. ':successor')
 repeat
     local deleted_before = deleted
-    for _, stream_no in ipairs(priorities(queue)) do
-        clear_stream(stream_no)
+    for _, stream_no in ipairs(priorities(queue)) do -- each priority has its own streams
+        clear_returned(stream_no, RESCUED)
+        clear_returned(stream_no, REQUEUED)
+        clear_undelivered(stream_no)
     end
-    delete_pages(read_blocked, delete_blocked)
-    delete_pages(read_delayed, delete_delayed)
-until not has_successors or deleted == deleted_before or limit_reached()
+    clear_index(':blocked')
+    clear_index(':delayed')
+    local may_have_new_jobs = has_successors and deleted > deleted_before
+until not may_have_new_jobs or limit_reached()
 return {deleted, limit_reached() and 1 or 0}

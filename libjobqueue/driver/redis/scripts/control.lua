@@ -15,9 +15,15 @@
 
 --- @include "includes/base"
 
-local operation, name, pause_ms = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3])
+local operation = tonumber(ARGV[1])
+local name = ARGV[2]
+local pause_ms = tonumber(ARGV[3])
+local requested_by = ARGV[4]
+
 local now = current_time()
-local pauses_key, control_key = PREFIX .. ':pauses', PREFIX .. ':control'
+local pauses_key = PREFIX .. ':pauses' -- a hash from queue name to "END_TIME ATTRIBUTION"
+local version_key = PREFIX .. ':control'
+local generation_key = PREFIX .. ':generation'
 
 -- Increments a counter. Readers treat a negative or non-numeric value as 0, so that becomes 1.
 local function increment(key)
@@ -31,18 +37,20 @@ if operation ~= JOBQ_CONTROL_READ then
     allow_writes_at_maxmemory(PREFIX)
     if operation == JOBQ_CONTROL_PAUSE then
         local ends_at = pause_ms > 0 and now + pause_ms or 0
-        call('HSET', pauses_key, name, string.format('%.0f ', ends_at) .. ARGV[4])
+        call('HSET', pauses_key, name, string.format('%.0f ', ends_at) .. requested_by)
     elseif operation == JOBQ_CONTROL_RESUME then
         call('HDEL', pauses_key, name)
     elseif operation == JOBQ_CONTROL_RESTART then
-        increment(PREFIX .. ':generation')
+        increment(generation_key)
     end
-    increment(control_key)
-    redis.pcall('PUBLISH', control_key, 'poll') -- wakes idle workers
+    increment(version_key)
+    redis.pcall('PUBLISH', version_key, 'poll') -- wakes idle workers
 end
 
 -- Report the pauses that are in force. A call that may write also deletes the expired ones.
-local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':generation') or 0}
+local version = call('GET', version_key) or 0
+local generation = call('GET', generation_key) or 0
+local reply = {now, version, generation}
 local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do
     local paused_queue = pauses[i]

@@ -22,58 +22,82 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
-local queue, now = KEYS[1], current_time()
-local due = call('ZCOUNT', queue .. ':delayed', '-inf', now)
-local oldest = due > 0 and lowest_score(queue .. ':delayed') or NEVER
-local in_streams, reserved = 0, 0
+local queue = KEYS[1]
+local now = current_time()
 
--- The score in :retrying is the time until which a job counts as retrying.
-local retrying = call('ZCOUNT', queue .. ':retrying', now + 1, '+inf')
-
--- Subtracts a worker's reserved jobs from `retrying`. They stay in :retrying, but are not waiting.
-local function subtract_reserved_retries(priority, consumer, count)
-    local stream = queue .. ':p' .. priority
-    if retrying <= 0 then
-        return
-    end
-    for _, pending in ipairs(pending_of(stream, consumer, count)) do
-        local entry_id = pending[1]
-        local id = id_and_key(read_entry(stream, entry_id) or '', priority, entry_id)
-        if tonumber(call('ZSCORE', queue .. ':retrying', id) or 0) > now then
-            retrying = retrying - 1
-        end
-    end
-end
-
--- Lowers `oldest` to the time at which a stream entry became ready, if that is earlier.
-local function update_oldest(stream, entry_id)
+-- Returns when the job in a stream entry became ready.
+local function ready_since(stream, entry_id)
     local _, encoded_meta = read_entry(stream, entry_id)
-    oldest = math.min(oldest, decode_meta(encoded_meta or '', entry_id).available_at)
+    return decode_meta(encoded_meta or '', entry_id).available_at
 end
 
-for _, priority in ipairs(priorities(queue)) do
+-- Returns the length of a stream, when its oldest ready job became ready (or NEVER), and its
+-- reservations. A reservation says how many jobs of the stream one worker has.
+local function inspect_stream(priority)
     local stream = queue .. ':p' .. priority
     local summary = try_call('XPENDING', stream, GROUP)
-    if not summary.err then -- the stream and its consumer group exist
-        local pending_total, _, _, consumers = unpack(summary)
-        local length = call('XLEN', stream)
-        for _, row in ipairs(consumers or {}) do
-            local consumer, count = unpack(row)
-            local worker = worker_of(consumer)
-            if worker and lease_expiry(queue, worker) > now then
-                reserved = reserved + count
-                subtract_reserved_retries(priority, consumer, count)
-            else -- these jobs were delivered, but are ready again
-                local first_pending = pending_of(stream, consumer, 1)[1]
-                update_oldest(stream, first_pending[1])
-            end
+    if summary.err then -- the stream or its consumer group is missing
+        return 0, NEVER, {}
+    end
+    local pending_total, _, _, consumers = unpack(summary)
+    local length = call('XLEN', stream)
+
+    local oldest = NEVER
+    local reservations = {}
+    for _, row in ipairs(consumers or {}) do
+        local consumer, count = unpack(row)
+        local worker = worker_of(consumer)
+        if worker and lease_expiry(queue, worker) > now then
+            table.insert(reservations, {consumer = consumer, count = count})
+        else -- these jobs were delivered, but are ready again
+            local first_pending = pending_of(stream, consumer, 1)[1]
+            local entry_id = first_pending[1]
+            oldest = math.min(oldest, ready_since(stream, entry_id))
         end
-        local first_undelivered = length > pending_total and
-            entries_after(stream, last_delivered_id(stream), 1)[1]
+    end
+
+    if length > pending_total then
+        local first_undelivered = entries_after(stream, last_delivered_id(stream), 1)[1]
         if first_undelivered then
-            update_oldest(stream, first_undelivered[1])
+            local entry_id = first_undelivered[1]
+            oldest = math.min(oldest, ready_since(stream, entry_id))
         end
-        in_streams = in_streams + length
+    end
+    return length, oldest, reservations
+end
+
+-- Counts the jobs of a reservation that are in :retrying. They stay there while they run, but are
+-- not waiting.
+local function count_reserved_retries(priority, reservation)
+    local stream = queue .. ':p' .. priority
+    local retries = 0
+    for _, pending in ipairs(pending_of(stream, reservation.consumer, reservation.count)) do
+        local entry_id = pending[1]
+        local job = read_entry(stream, entry_id) or ''
+        local id = id_and_key(job, priority, entry_id)
+        if tonumber(call('ZSCORE', queue .. ':retrying', id) or 0) > now then
+            retries = retries + 1
+        end
+    end
+    return retries
+end
+
+local due = call('ZCOUNT', queue .. ':delayed', '-inf', now)
+local oldest = due > 0 and lowest_score(queue .. ':delayed') or NEVER
+-- The score in :retrying is the time until which a job counts as retrying.
+local retrying = call('ZCOUNT', queue .. ':retrying', now + 1, '+inf')
+local in_streams = 0
+local reserved = 0
+
+for _, priority in ipairs(priorities(queue)) do
+    local length, oldest_in_stream, reservations = inspect_stream(priority)
+    in_streams = in_streams + length
+    oldest = math.min(oldest, oldest_in_stream)
+    for _, reservation in ipairs(reservations) do
+        reserved = reserved + reservation.count
+        if retrying > 0 then
+            retrying = retrying - count_reserved_retries(priority, reservation)
+        end
     end
 end
 

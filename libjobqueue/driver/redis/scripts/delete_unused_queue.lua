@@ -11,7 +11,16 @@
 --- @include "includes/base"
 --- @include "includes/queue_status"
 
-local queue, streams = KEYS[1], {}
+local DELETED = 0
+local IN_USE = 1
+
+local queue = KEYS[1]
+
+-- The streams hold the ready and reserved jobs. All other jobs are in the hash :jobs.
+local streams = {}
+for stream_no = 0, RDS_STREAMS - 1 do
+    streams[#streams + 1] = queue .. ':p' .. stream_no
+end
 
 -- Whether the coordinator has stored flags or data (:values), is due to run, or is running now.
 local function is_used_by_coordinator()
@@ -19,19 +28,23 @@ local function is_used_by_coordinator()
     return flags > 0 or due_at > 0 or claimed_until > 0 or key_exists(queue .. ':values')
 end
 
-if is_used_by_coordinator() or call('EXISTS', queue .. ':jobs', queue .. ':workers') > 0 then
-    return 1
-elseif (call('GET', queue .. ':capacity') or '0') ~= '0' then
-    return 1
+if is_used_by_coordinator() then
+    return IN_USE
 end
-for priority = 0, RDS_STREAMS - 1 do
-    streams[#streams + 1] = queue .. ':p' .. priority
-    if call('XLEN', streams[#streams]) > 0 then
-        return 1
+if call('EXISTS', queue .. ':jobs', queue .. ':workers') > 0 then
+    return IN_USE
+end
+local capacity = call('GET', queue .. ':capacity')
+if capacity and capacity ~= '0' then -- 0: unlimited
+    return IN_USE
+end
+for _, stream in ipairs(streams) do
+    if call('XLEN', stream) > 0 then
+        return IN_USE
     end
 end
 
 call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids',
     queue .. ':coordinator', queue .. ':journal', queue .. ':next_due', queue .. ':retrying',
     unpack(streams))
-return 0
+return DELETED

@@ -14,27 +14,36 @@
 --- @include "includes/base"
 --- @include "includes/streams"
 
-local queue, worker, dry_run = KEYS[1], ARGV[1], ARGV[2] == '1'
-local consumer, streams = consumer_of(worker), {}
+local queue = KEYS[1]
+local worker = ARGV[1]
+local dry_run = ARGV[2] == '1'
+local checks_lost_jobs = ARGV[3] ~= nil
 
-if ARGV[3] and call('HEXISTS', queue .. ':worker:' .. worker, 'rescued') == 1 then
+local worker_key = queue .. ':worker:' .. worker
+local consumer = consumer_of(worker)
+
+if checks_lost_jobs and call('HEXISTS', worker_key, 'rescued') == 1 then
     return 1
 end
+
+-- A reserved job is a pending entry of the worker's consumer, in the stream of its priority.
+local streams = {}
 for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority
     local pending = pending_of(stream, consumer, 1)
-    if pending[1] then
+    if #pending > 0 then
         return 1
     end
     if not pending.err then -- the stream and its consumer group exist
         streams[#streams + 1] = stream
     end
 end
+
 if not dry_run then
     for _, stream in ipairs(streams) do
         call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)
     end
     call('ZREM', queue .. ':workers', worker)
-    call('DEL', queue .. ':worker:' .. worker)
+    call('DEL', worker_key)
 end
 return 0

@@ -18,13 +18,19 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local queue_count, channel = tonumber(ARGV[1]), ARGV[2]
+local queue_count = tonumber(ARGV[1])
+local channel = ARGV[2]
+
+local function has_work(queue)
+    return has_ready_jobs(queue) or next_round_time(queue, current_time()) <= current_time()
+end
 
 for i = 1, queue_count do
     local queue = KEYS[i]
     call('ZREM', queue .. ':idle', channel)
-    if call('EXISTS', queue .. ':idle') == 1 and
-        (has_ready_jobs(queue) or next_round_time(queue, current_time()) <= current_time()) then
+
+    local others_are_idle = call('EXISTS', queue .. ':idle') == 1
+    if others_are_idle and has_work(queue) then
         wake_worker(queue, 'ready')
     end
     if call('GET', queue .. ':timer') == channel then

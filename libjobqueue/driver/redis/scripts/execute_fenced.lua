@@ -17,30 +17,42 @@
 --- @include "includes/streams"
 --- @include "includes/user_script"
 
-local queue, consumer, priority, entry_id = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-local delivery_count, source, args = tonumber(ARGV[4]), ARGV[5], {unpack(ARGV, 6)}
+local EXECUTED = 0
+local LEASE_LOST = 1
+local MAX_SAFE_INTEGER = 2 ^ 53 - 1
+
+local queue = KEYS[1]
+local consumer = ARGV[1]
+local priority = ARGV[2]
+local entry_id = ARGV[3]
+local delivery_count = tonumber(ARGV[4])
+local source = ARGV[5]
+local args = {unpack(ARGV, 6)}
+
+-- Reduces the code's result to a type and one value.
+local function to_typed_value(value)
+    if type(value) == 'table' then
+        value = value.ok or value[1] -- the text of a status reply, or the first element of a list
+    end
+
+    if type(value) == 'string' then
+        return 's', value
+    elseif value == true then
+        return 'i', 1
+    elseif type(value) ~= 'number' then
+        return 'n', ''
+    elseif value == math.floor(value) and math.abs(value) < MAX_SAFE_INTEGER then
+        return 'i', value
+    end
+    return 'd', string.format('%.17g', value) -- as text, because Redis would truncate a number
+end
 
 if not read_reserved(queue .. ':p' .. priority, entry_id, consumer, delivery_count) then
-    return {1}
+    return {LEASE_LOST}
 end
 
-local ok, value = run_user_script('fenced statement', source, queue, args)
+local ok, result = run_user_script('fenced statement', source, queue, args)
 if not ok then
-    return value -- an error reply
+    return result -- an error reply
 end
-
--- Reduce the result to one value: the text of a status reply, or the first element of a list. Redis
--- would truncate a fraction to an integer, so that is returned as text.
-if type(value) == 'table' then
-    value = value.ok or value[1]
-end
-if type(value) == 'string' then
-    return {0, 's', value}
-elseif value == true then
-    return {0, 'i', 1}
-elseif type(value) ~= 'number' then
-    return {0, 'n', ''}
-elseif value == math.floor(value) and math.abs(value) < 2 ^ 53 - 1 then
-    return {0, 'i', value}
-end
-return {0, 'd', string.format('%.17g', value)}
+return {EXECUTED, to_typed_value(result)}

@@ -20,36 +20,47 @@
 --- @include "includes/routes"
 --- @include "includes/streams"
 
-local queue, id = KEYS[1], ARGV[2]
+local NO_CURSOR = '' -- only lists of jobs need a paging cursor
 
--- Tells record_info() and entry_info(), which build the description, where and what to read.
-local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[3]), now = current_time()}
+local expected_queue = KEYS[1]
+local expected_name = ARGV[1]
+local id = ARGV[2]
+local form = tonumber(ARGV[3])
+local searches_other_queues = ARGV[4] == '1'
+local now = current_time()
 
--- Step 1: find the job. Its location is IN_RECORDS, "priority:entry id", or nil if it is missing.
-local location = locate(queue, id)
-if not location and ARGV[4] == '1' and not IS_CLUSTER then
-    -- A store-wide index names the queues that may have this id. On a Cluster, a script cannot read
-    -- that index or other queues, because they are in other hash slots.
-    for name in candidate_queues(id) do
-        queue = queue_key(name)
-        source.queue, source.name, location = queue, name, locate(queue, id)
-        if location then
-            break
-        end
+-- Returns the script's reply for the job at `location`, which is IN_RECORDS or "priority:entry id".
+local function describe(queue, name, location)
+    local source = {queue = queue, name = name, form = form, now = now}
+    if location == IN_RECORDS then
+        return {record_info(source, NO_CURSOR, id, read_record(queue, id))}
     end
-end
 
--- Step 2: describe it. The argument '' is a paging cursor, which only lists of jobs need.
-if location == IN_RECORDS then
-    return {record_info(source, '', id, read_record(queue, id))}
-elseif location then
     local priority, entry_id = split_location(location)
     local stream = queue .. ':p' .. priority
-    local job, encoded_meta = read_entry(stream, entry_id)
-    if job then
-        -- The consumer group knows who holds the entry, if anyone, and how often it was delivered.
-        local consumer, deliveries = read_pending(stream, entry_id)
-        return {entry_info(source, '', priority, entry_id, consumer, deliveries, job, encoded_meta)}
+    local job, meta = read_entry(stream, entry_id)
+    if not job then
+        return {}
+    end
+    -- The consumer group knows who holds the entry, if anyone, and how often it was delivered.
+    local consumer, deliveries = read_pending(stream, entry_id)
+    return {entry_info(source, NO_CURSOR, priority, entry_id, consumer, deliveries, job, meta)}
+end
+
+local location = locate(expected_queue, id)
+if location then
+    return describe(expected_queue, expected_name, location)
+end
+
+-- A store-wide index names the queues that may have this id. On a Cluster, a script cannot read
+-- that index or other queues, because they are in other hash slots.
+if searches_other_queues and not IS_CLUSTER then
+    for name in candidate_queues(id) do
+        local queue = queue_key(name)
+        location = locate(queue, id)
+        if location then
+            return describe(queue, name, location)
+        end
     end
 end
 return {}

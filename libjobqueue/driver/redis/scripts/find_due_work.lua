@@ -20,12 +20,16 @@
 --- @include "includes/leases"
 
 local MAX_WORKERS = 100
-local queue_count, may_rescue = tonumber(ARGV[1]), ARGV[2] == '1'
-local server_started_at, now = tonumber(ARGV[3]), current_time()
+
+local queue_count = tonumber(ARGV[1])
+local may_rescue = ARGV[2] == '1'
+local server_started_at = tonumber(ARGV[3])
+local now = current_time()
 
 -- Returns the workers whose lease has expired, and who have had time to reconnect after a restart.
 local function expired_workers(queue)
-    local key, expired = queue .. ':workers', {}
+    local key = queue .. ':workers'
+    local expired = {}
     for _, worker in ipairs(call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, MAX_WORKERS)) do
         if rescue_time(queue, worker, server_started_at) <= now then
             expired[#expired + 1] = worker
@@ -34,15 +38,33 @@ local function expired_workers(queue)
     return expired
 end
 
--- next_due_time() covers a range of KEYS, and ignores leases if its last argument is false.
-local reply = {now, next_due_time(1, queue_count, may_rescue and server_started_at)}
+local function has_due_jobs(queue)
+    local due = call('ZCOUNT', queue .. ':delayed', '-inf', now)
+    local expired = call('ZCOUNT', queue .. ':expiry', '-inf', now)
+    return due + expired > 0
+end
+
+local function zero_if_never(time)
+    return time < NEVER and time or 0
+end
+
+local function earliest_maintenance_time()
+    local earliest = NEVER
+    for i = 1, queue_count do
+        earliest = math.min(earliest, next_job_time(KEYS[i]))
+        if may_rescue then
+            earliest = math.min(earliest, next_rescue_time(KEYS[i], server_started_at))
+        end
+    end
+    return earliest
+end
+
+local reply = {now, zero_if_never(earliest_maintenance_time())}
 for i = 1, queue_count do
     local queue = KEYS[i]
-    local due = call('ZCOUNT', queue .. ':delayed', '-inf', now) +
-        call('ZCOUNT', queue .. ':expiry', '-inf', now)
-    append_all(reply, {
-        due > 0 and 1 or 0, may_rescue and expired_workers(queue) or {},
-        next_due_time(i, i, server_started_at),
-    })
+    local is_due = has_due_jobs(queue)
+    local workers = may_rescue and expired_workers(queue) or {}
+    local next_time = math.min(next_job_time(queue), next_rescue_time(queue, server_started_at))
+    append_all(reply, {is_due and 1 or 0, workers, zero_if_never(next_time)})
 end
 return reply

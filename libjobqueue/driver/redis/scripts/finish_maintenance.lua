@@ -23,34 +23,50 @@
 --- @include "includes/base"
 --- @include "includes/routes"
 
-local schedule, claimed_until = ARGV[1], tonumber(ARGV[2])
-local key, now = PREFIX .. schedule, current_time()
+local REMOVE = 0 -- in place of a next time
 
-allow_writes_at_maxmemory(PREFIX)
-for i = 3, #ARGV, 2 do
-    local member, next_time = ARGV[i], tonumber(ARGV[i + 1])
-    local is_still_claimed = tonumber(call('ZSCORE', key, member) or 0) == claimed_until
+local schedule = ARGV[1]
+local claimed_until = tonumber(ARGV[2])
+local key = PREFIX .. schedule
+local now = current_time()
 
-    -- The caller asks to remove a queue that has no jobs or workers, but has not looked at its
-    -- metrics. While those exist, the queue stays listed and is checked again each hour.
-    if schedule == ':queues' and next_time == 0 and
-        call('EXISTS', activity_index_key(JOBQ_ACTIVITY_METRICS, member)) == 1 then
-        next_time = now + HOUR_MS
+local function has_metrics(name)
+    return key_exists(activity_index_key(JOBQ_ACTIVITY_METRICS, name))
+end
+
+-- Removes a member from the schedule, together with the mapping that it stands for.
+local function remove(member)
+    call('ZREM', key, member)
+    if schedule == ':queues' then
+        -- Generated job ids contain a hash of their queue's name, its tag. Remove the queue from
+        -- the map of tags to queues (is_member = false).
+        set_membership(PREFIX .. ':tags', queue_tag(member), member, false)
+    elseif schedule == ':route_checks' then
+        -- Remove the route itself. The member is a queue name, a newline and a job id.
+        local name, id = member:match('^(.-)\n(.*)$')
+        set_membership(PREFIX .. ':routes', id or '', name, false)
     end
+end
 
-    if is_still_claimed and next_time ~= 0 then
+local function reschedule(member, next_time)
+    if next_time ~= REMOVE then
         -- A time in the past is raised to now, so that other overdue members get their turn first.
         call('ZADD', key, math.max(next_time, now), member)
-    elseif is_still_claimed then
-        call('ZREM', key, member)
-        if schedule == ':queues' then
-            -- Generated job ids contain a hash of their queue's name, its tag. Remove the queue
-            -- from the map of tags to queues (is_member = false).
-            set_membership(PREFIX .. ':tags', queue_tag(member), member, false)
-        elseif schedule == ':route_checks' then
-            -- Remove the route itself. The member is a queue name, a newline and a job id.
-            local name, id = member:match('^(.-)\n(.*)$')
-            set_membership(PREFIX .. ':routes', id or '', name, false)
-        end
+    elseif schedule == ':queues' and has_metrics(member) then
+        -- The caller has seen that the queue has no jobs or workers, but has not looked at its
+        -- metrics. While those exist, the queue stays listed and is checked again each hour.
+        call('ZADD', key, now + HOUR_MS, member)
+    else
+        remove(member)
+    end
+end
+
+allow_writes_at_maxmemory(PREFIX)
+for arg = 3, #ARGV, 2 do
+    local member = ARGV[arg]
+    local next_time = tonumber(ARGV[arg + 1])
+    local is_still_claimed = tonumber(call('ZSCORE', key, member) or 0) == claimed_until
+    if is_still_claimed then
+        reschedule(member, next_time)
     end
 end

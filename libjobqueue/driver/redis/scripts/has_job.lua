@@ -10,7 +10,8 @@
 --- @include "includes/base"
 --- @include "includes/locate"
 
-local queue, id = KEYS[1], ARGV[1]
+local queue = KEYS[1]
+local id = ARGV[1]
 
 allow_writes_at_maxmemory(queue)
 return exists_after_expiring(queue, id) and 1 or 0

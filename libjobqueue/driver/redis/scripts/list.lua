@@ -23,6 +23,7 @@
 --- @include "includes/page_pending"
 --- @include "includes/page_ready"
 --- @include "includes/page_records"
+--- @include "includes/page_reserved"
 --- @include "includes/records"
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"

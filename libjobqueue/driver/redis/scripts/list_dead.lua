@@ -15,7 +15,6 @@
 -- filling the page, the last element is the cursor to continue from.
 
 --- @include "includes/base"
---- @include "includes/job"
 --- @include "includes/job_info"
 --- @include "includes/records"
 --- @include "includes/sorted_sets"

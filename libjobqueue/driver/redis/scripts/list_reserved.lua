@@ -17,7 +17,7 @@
 --   - cancel request (0 none, 1 ask the handler to stop, 2 interrupt it)
 
 --- @include "includes/base"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/job"
 --- @include "includes/metadata"
 --- @include "includes/streams"

@@ -20,7 +20,8 @@
 
 --- @include "includes/base"
 --- @include "includes/blocked"
---- @include "includes/detail"
+--- @include "includes/delivery"
+--- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/records"
 --- @include "includes/streams"

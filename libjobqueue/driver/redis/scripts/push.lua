@@ -24,7 +24,7 @@
 -- push_checked.lua.
 
 --- @include "includes/base"
---- @include "includes/blocked"
+--- @include "includes/block_jobs"
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/routes"

@@ -49,7 +49,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/job"
 --- @include "includes/reserve_lease"
 --- @include "includes/reserve_queues"

@@ -26,6 +26,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/block_jobs"
 --- @include "includes/blocked"
 --- @include "includes/detail"
 --- @include "includes/job"

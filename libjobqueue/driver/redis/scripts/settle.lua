@@ -44,6 +44,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/delivery"
 --- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/leases"

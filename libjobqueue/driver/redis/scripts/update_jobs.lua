@@ -34,6 +34,7 @@
 --- @include "includes/bulk_delete"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
+--- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"

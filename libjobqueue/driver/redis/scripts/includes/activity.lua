@@ -16,39 +16,56 @@
 
 -- Returns the key of the sorted set for the queue `name`, or for all queues if that is ''.
 local function activity_index_key(kind, name)
-    return PREFIX .. ':activity:' .. kind .. (name == '' and '' or ':' .. name)
+    if name == '' then
+        return PREFIX .. ':activity:' .. kind
+    end
+    return PREFIX .. ':activity:' .. kind .. ':' .. name
 end
 
 local function activity_values_key(kind)
     return PREFIX .. ':activity_values:' .. kind
 end
 
--- Returns the weight, time, queue name and label.
-local function parse_activity_id(id)
-    local weight, at, name, label = id:match('^(%d+) (%d+) (%Z*)%z(.*)$')
-    return math.max(tonumber(weight) or 1, 1), at or 0, name or '', label or ''
+-- `name` is the name of the queue.
+local function format_activity_id(weight, time, name, label)
+    return weight .. ' ' .. time .. ' ' .. name .. '\0' .. label
 end
 
--- Returns {four sums, peak, data}, or an empty list if the entry is missing.
+-- Returns the weight, time, queue name and label.
+local function parse_activity_id(id)
+    local weight, time, name, label = id:match('^(%d+) (%d+) (%Z*)%z(.*)$')
+    if not weight then -- a corrupt id must not abort the script
+        return 1, 0, '', ''
+    end
+    return math.max(tonumber(weight), 1), time, name, label
+end
+
+local function format_activity_value(sums, peak, data)
+    local sum1, sum2, sum3, sum4 = unpack(sums)
+    return string.format('%.0f %.0f %.0f %.0f %.0f ', sum1, sum2, sum3, sum4, peak) .. data
+end
+
+-- Returns an entry's list of sums, its peak and its data, or nil if it is missing.
 local function read_activity_value(kind, id)
     local value = call('HGET', activity_values_key(kind), id) or ''
     -- The final () captures the position of the data. Matching the data itself would be slow.
-    local fields = {value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) ()')}
-    local data_start = fields[#fields]
-    if data_start then
-        fields[#fields] = value:sub(data_start)
+    local sum1, sum2, sum3, sum4, peak, data_start =
+        value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) ()')
+    if not data_start then
+        return nil
     end
-    return fields
+    return {sum1, sum2, sum3, sum4}, peak, value:sub(data_start)
 end
 
 -- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
 local function read_activity_entries(kind, ids)
     local entries = {}
     for _, id in ipairs(ids) do
-        local weight, at, name, label = parse_activity_id(id)
-        local value = read_activity_value(kind, id)
-        if value[1] then
-            entries[#entries + 1] = {name, label, at, weight, unpack(value)}
+        local weight, time, name, label = parse_activity_id(id)
+        local sums, peak, data = read_activity_value(kind, id)
+        if sums then
+            local sum1, sum2, sum3, sum4 = unpack(sums)
+            entries[#entries + 1] = {name, label, time, weight, sum1, sum2, sum3, sum4, peak, data}
         end
     end
     return entries
@@ -56,15 +73,17 @@ end
 
 -- Returns the first ids whose weights add up to at least `weight`.
 local function take_up_to_weight(ids, weight)
-    local first, weight_left = {}, tonumber(weight)
+    local taken = {}
+    local weight_left = tonumber(weight)
     for i, id in ipairs(ids) do
         if weight_left <= 0 then
             break
         end
         local entry_weight = parse_activity_id(id)
-        first[i], weight_left = id, weight_left - entry_weight
+        taken[i] = id
+        weight_left = weight_left - entry_weight
     end
-    return first
+    return taken
 end
 
 -- Returns the ids with since <= time < before, newest first, until their weights reach `weight`.

@@ -13,34 +13,35 @@
 --- @include "includes/records"
 --- @include "includes/store_ready"
 
--- An admitted job moves from the hash :jobs to a stream of ready jobs, and the hash :ids records
--- its new location. admit_job() collects the changes to both hashes in these lists, so that they
--- can be written in bulk after all admissions.
-local admitted_ids, admitted_locations = {}, {}
-
-local function admit_job(queue, now, id, record, admission)
-    -- Each priority has a second stream for admitted jobs, numbered from RDS_PRIORITIES.
-    local priority = RDS_PRIORITIES + record.priority
-    ensure_stream(queue, priority)
-    admitted_ids[#admitted_ids + 1] = id
+-- Appends a job to a stream of ready jobs, and notes it in `admitted` (see admit_jobs).
+local function admit_job(queue, now, id, record, admission, admitted)
+    -- Admitted jobs go before the others of their priority, so they have their own streams: 13 for
+    -- priority 3, for example.
+    local stream_no = RDS_PRIORITIES + record.priority
     local meta = with_admission(with_available_time(record.meta, now), admission)
-    append_pair(admitted_locations, id, append_entry(queue, priority, record.job, 'm', meta))
+    ensure_stream(queue, stream_no)
+    local location = append_entry(queue, stream_no, record.job, 'm', meta)
+
+    admitted.ids[#admitted.ids + 1] = id
+    append_pair(admitted.ids_and_locations, id, location)
 end
 
 -- Makes the first `count` blocked jobs of a group ready. The sorted set :blocked indexes them. The
 -- loop skips stale members of that index, whose jobs were deleted manually.
 --
 -- The client may ask for 5 jobs when only 3 are left. It has then charged the limit for 2 jobs
--- too many, so a "shortfall" entry in the queue's event log tells it to correct that. `mark` is
--- only copied into that entry.
-local function admit_from_group(queue, now, group, count, admission, mark)
+-- too many, so a "shortfall" entry in the queue's event log tells it to correct that. That entry
+-- repeats `arrivals_seen`, the number of jobs that the client has seen enter the group.
+local function admit_from_group(queue, now, group, count, admission, arrivals_seen, admitted)
     local from, to = group_bounds(group)
     while count > 0 do
         local members = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
-        local ids = {}
         if #members == 0 then
-            return journal_shortfall(queue, group, admission, count, mark)
+            journal_shortfall(queue, group, admission, count, arrivals_seen)
+            return
         end
+
+        local ids = {}
         for i, member in ipairs(members) do
             ids[i] = id_of_member(member)
         end
@@ -48,19 +49,25 @@ local function admit_from_group(queue, now, group, count, admission, mark)
         for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(ids))) do
             local record = encoded and decode_record(encoded)
             if record and is_member_current(members[i], ids[i], record) then
-                admit_job(queue, now, ids[i], record, admission)
+                admit_job(queue, now, ids[i], record, admission, admitted)
                 count = count - 1
             end
         end
     end
 end
 
--- Runs the requests in ARGV[first..last], each of which has four arguments. Call this only once.
+-- Runs the requests in ARGV[first..last], each of which has four arguments.
 local function admit_jobs(queue, now, first, last)
+    local admitted = {ids = {}, ids_and_locations = {}}
     for arg = first, last, 4 do
-        local group, count, admission, mark = unpack(ARGV, arg, arg + 3)
-        admit_from_group(queue, now, group, tonumber(count), tonumber(admission), mark)
+        local group = ARGV[arg]
+        local count = tonumber(ARGV[arg + 1])
+        local admission = tonumber(ARGV[arg + 2])
+        local arrivals_seen = ARGV[arg + 3]
+        admit_from_group(queue, now, group, count, admission, arrivals_seen, admitted)
     end
-    call_in_chunks('HDEL', queue .. ':jobs', admitted_ids)
-    call_in_chunks('HSET', queue .. ':ids', admitted_locations)
+
+    -- The jobs leave the hash :jobs, and the hash :ids records where they are in the streams.
+    call_in_chunks('HDEL', queue .. ':jobs', admitted.ids)
+    call_in_chunks('HSET', queue .. ':ids', admitted.ids_and_locations)
 end

@@ -7,7 +7,8 @@
 
 -- A time later than any other: the largest integer that a Lua number holds exactly.
 local NEVER = 9007199254740991
-local MINUTE_MS, HOUR_MS = 60000, 3600000
+local MINUTE_MS = 60000
+local HOUR_MS = 3600000
 
 -- The base key of the store-wide keys, "{prefix}".
 local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
@@ -37,8 +38,12 @@ local function repair_key(err, command, ...)
                 return
             end
         end
-    elseif err:find('hash value is not an integer', 1, true) or
-        (command == 'HINCRBY' and err:find('would overflow', 1, true)) then
+        return
+    end
+
+    local is_not_integer = err:find('hash value is not an integer', 1, true)
+    local would_overflow = command == 'HINCRBY' and err:find('would overflow', 1, true)
+    if is_not_integer or would_overflow then
         local key, field = ...
         redis.call('HDEL', key, field)
     end
@@ -64,11 +69,15 @@ local function call(...)
     return reply
 end
 
+local function key_exists(key)
+    return call('EXISTS', key) == 1
+end
+
 -- The clock is read once per script.
 local script_time
 local function current_time()
     if not script_time then
-        local time = call('TIME')
+        local time = call('TIME') -- {seconds, microseconds}
         script_time = time[1] * 1000 + math.floor(time[2] / 1000)
     end
     return script_time
@@ -81,8 +90,13 @@ end
 
 -- Returns `flags` with one flag set or cleared. Lua 5.1 has no bitwise operators.
 local function with_flag(flags, flag, is_set)
-    local others = has_flag(flags, flag) and flags - flag or flags
-    return is_set and others + flag or others
+    if has_flag(flags, flag) then
+        flags = flags - flag
+    end
+    if is_set then
+        return flags + flag
+    end
+    return flags
 end
 
 -- At maxmemory Redis rejects a script only at its first write, and only if that command can
@@ -105,6 +119,12 @@ local function append_all(list, values)
     end
 end
 
+local function append_pair(list, first, second)
+    local length = #list
+    list[length + 1] = first
+    list[length + 2] = second
+end
+
 -- unpack() fails for about 8000 values. This number is even, so that it never splits a pair.
 local MAX_UNPACK = 4000
 
@@ -117,11 +137,6 @@ local function call_in_chunks(command, key, list, first, last)
     end
 end
 
-local function append_pair(list, first, second)
-    local length = #list
-    list[length + 1], list[length + 2] = first, second
-end
-
 -- Returns a function that calls `compute` only once for each argument. A nil is not cached.
 local function memoize(compute)
     local results = {}
@@ -131,8 +146,4 @@ local function memoize(compute)
         end
         return results[argument]
     end
-end
-
-local function key_exists(key)
-    return call('EXISTS', key) == 1
 end

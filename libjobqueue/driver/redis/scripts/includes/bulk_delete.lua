@@ -15,6 +15,7 @@
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
+--- @include "includes/delivery"
 --- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/journal"
@@ -26,22 +27,30 @@
 --- @include "includes/unique_key"
 
 -- Logs a deletion, so that limits and the job's batch or chain can react. A done job needs no
--- event, because its end was reported when it completed. The two numbers for journal_change() say
--- how the job counts against limits before and after the deletion (0: not at all).
+-- event, because its end was reported when it completed.
 local function journal_deletion(queue, item)
     if item.state == JOBQ_DEAD then
-        journal_change(queue, item.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+        journal_change(queue, item.job, JOBQ_ADMISSION_NONE, JOBQ_ADMISSION_NONE,
+            JOBQ_JOB_EVENT_DEAD_DELETED)
     elseif item.state ~= JOBQ_DONE then
-        local meta = item.location and current_meta(queue, item.location, item.meta) or item.meta
-        journal_change(queue, item.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
+        local meta = item.meta
+        if item.location then
+            meta = current_meta(queue, item.location, meta)
+        end
+        local admission = admission_of(meta) -- how the job has counted against limits
+        journal_change(queue, item.job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_CLEARED)
     end
 end
 
 -- Deletes 1 to 1000 jobs that are not reserved, with one command per key where possible.
 local function delete_jobs(queue, items)
-    local ids, detail_names, entries_by_priority = {}, {}, {}
+    local ids = {}
+    local detail_names = {}
+    local entries_by_priority = {}
+
     -- These checks save commands for each job if the queue does not use a feature.
-    local has_details, must_notify = key_exists(queue .. ':detail'), has_waiters(queue)
+    local has_details = key_exists(queue .. ':detail')
+    local must_notify = has_waiters(queue)
     local has_attachments = key_exists(queue .. ':attached')
     local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':rescued') > 0
 
@@ -50,8 +59,9 @@ local function delete_jobs(queue, items)
     for i, item in ipairs(items) do
         ids[i] = item.id
         journal_deletion(queue, item)
-        -- Blocked jobs, and entries that may have data under their location, are deleted one by
-        -- one. All others are deleted in bulk below.
+
+        -- Two kinds of job cannot be left to step 2. The index of blocked jobs is not keyed by id,
+        -- and an entry that was delivered may have progress or crash counts under its location.
         if item.state == JOBQ_BLOCKED then
             delete_waiting_record(queue, item.id, item)
         elseif item.location and has_delivery_data then
@@ -61,6 +71,7 @@ local function delete_jobs(queue, items)
             entries_by_priority[priority] = entries_by_priority[priority] or {}
             table.insert(entries_by_priority[priority], entry_id)
         end
+
         if has_details then
             append_detail_fields(detail_names, item.id)
         end
@@ -85,7 +96,7 @@ local function delete_jobs(queue, items)
     call_in_chunks('HDEL', queue .. ':detail', detail_names)
     remove_routes(unpack(ids))
 
-    -- 3. Release the unique keys last, so that none passes to a successor that is being deleted.
+    -- 3. Release the unique keys last, so that none passes to a waiting job that is being deleted.
     if key_exists(queue .. ':unique') then
         for _, item in ipairs(items) do
             release_unique_key(queue, unique_key_of(item.job), item.id)

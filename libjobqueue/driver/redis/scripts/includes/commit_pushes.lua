@@ -23,16 +23,25 @@ end
 -- earlier push of this commit, will be rejected and needs no room.
 local function pushes_fit(queue, items)
     local capacity = tonumber(call('GET', queue .. ':capacity')) or 0
-    local room, seen_keys = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
+    local room = math.huge
+    if capacity > 0 then
+        room = capacity - queue_size(queue)
+    end
+
+    local pushed_keys = {}
     for _, item in ipairs(items) do
         local key = item.unique_key
-        if not (key and (seen_keys[key] or call('HEXISTS', queue .. ':unique', key) == 1)) then
+        local is_duplicate = false
+        if key then
+            is_duplicate = pushed_keys[key] or call('HEXISTS', queue .. ':unique', key) == 1
+        end
+        if not is_duplicate then
             if room <= 0 and not item.ignores_capacity then
                 return false
             end
             room = room - 1
             if key then
-                seen_keys[key] = true
+                pushed_keys[key] = true
             end
         end
     end
@@ -47,7 +56,10 @@ local function store_unless_rejected(queue, item)
         return RDS_PUSH_ID_EXISTS
     elseif owner then
         return RDS_PUSH_CONFLICT, owner
-    elseif not ensure_stream_and_check_room(item) and not item.ignores_capacity then
+    end
+
+    local has_room = ensure_stream_and_check_room(item)
+    if not has_room and not item.ignores_capacity then
         return RDS_PUSH_QUEUE_FULL
     end
     store_item(item)

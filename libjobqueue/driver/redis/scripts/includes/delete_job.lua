@@ -10,6 +10,7 @@
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/blocked"
+--- @include "includes/delivery"
 --- @include "includes/detail"
 --- @include "includes/journal"
 --- @include "includes/records"
@@ -65,7 +66,8 @@ local function delete_finished_job(queue, id)
     local dead_record = read_dead_record(queue, id)
     delete_finished_record(queue, id)
     delete_job_data(queue, id)
-    if dead_record then -- tell the job's batch or chain; the zeros say that no limit is affected
-        journal_change(queue, dead_record.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+    if dead_record then -- tell the job's batch or chain; a dead job counts against no limit
+        journal_change(queue, dead_record.job, JOBQ_ADMISSION_NONE, JOBQ_ADMISSION_NONE,
+            JOBQ_JOB_EVENT_DEAD_DELETED)
     end
 end

@@ -6,7 +6,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/metadata"
 --- @include "includes/streams"
 
@@ -14,8 +14,9 @@
 -- ("stream number:entry id") and `progress`. Returns nil if the job is reserved or gone.
 local function read_entry_as_record(queue, id, location)
     local stream_number, entry_id = split_location(location)
-    local job, entry_meta = read_entry(queue .. ':p' .. stream_number, entry_id)
-    local consumer, delivery_count = read_pending(queue .. ':p' .. stream_number, entry_id)
+    local stream = queue .. ':p' .. stream_number
+    local job, entry_meta = read_entry(stream, entry_id)
+    local consumer, delivery_count = read_pending(stream, entry_id)
     if not job or worker_of(consumer) then
         return nil
     end
@@ -33,14 +34,21 @@ local function read_entry_as_record(queue, id, location)
 
     -- These flags tell later readers to look in the hash :detail, where the caller must put the
     -- progress, and to look for attachments (such as the saved results of steps).
-    meta.has_detail = meta.has_detail or progress
-    meta.has_attachments = meta.fence > 0 and job_has_attachments(queue, id) -- fence: deliveries
-    local merged_meta = encode_meta(meta, cancel_request(queue, location, stored_meta))
+    if progress then
+        meta.has_detail = true
+    end
+    local was_delivered = meta.fence > 0
+    meta.has_attachments = was_delivered and job_has_attachments(queue, id)
+
+    -- The decoded `meta` lacks these two, so they are added when it is encoded again.
+    local cancel = cancel_request(queue, location, stored_meta)
+    local admission = admission_of(stored_meta) -- how the job counts against the queue's limits
     return {
-        state = JOBQ_READY, location = location,
-        priority = stream_number % RDS_PRIORITIES, -- each priority has two streams
+        state = JOBQ_READY,
+        priority = stream_number % RDS_PRIORITIES, -- streams 3 and 13 both have priority 3
         job = job,
-        -- Keep the "admission" flags, which say how the job counts against the queue's limits.
-        meta = with_admission(merged_meta, admission_of(stored_meta)), progress = progress,
+        meta = with_admission(encode_meta(meta, cancel), admission),
+        location = location,
+        progress = progress,
     }
 end

@@ -20,10 +20,11 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/delivery"
 --- @include "includes/detail"
+--- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/leases"
---- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/streams"
 
@@ -69,98 +70,117 @@ end
 -- Returns whether the job owns its unique key, is the "successor" that waits for it, or neither.
 local function unique_key_role(source, id, job)
     local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
-    if key and call('HGET', source.queue .. ':unique', key) == id then
+    if not key then
+        return JOBQ_UNIQUE_NONE
+    elseif call('HGET', source.queue .. ':unique', key) == id then
         return JOBQ_UNIQUE_OWNER
-    elseif key and call('HGET', source.queue .. ':successor', key) == id then
+    elseif call('HGET', source.queue .. ':successor', key) == id then
         return JOBQ_UNIQUE_SUCCESSOR
     end
     return JOBQ_UNIQUE_NONE
 end
 
 -- Attachments are named values that are stored with a job, such as a signal that was sent to it.
--- Returns the name of the attachment for which the job waits, as an optional string. The name is
--- absent if the job has no attachments, and empty if the job has some but is not waiting.
+-- Returns the name of the attachment for which the job waits, '' if it waits for none, or false if
+-- it has no attachments.
 local function read_awaited(source, id)
-    return optional(queue_has_attachments(source.queue) and
-        call('HGET', attachments_key(source.queue, id), AWAITED_FIELD))
+    return queue_has_attachments(source.queue) and
+        call('HGET', attachments_key(source.queue, id), AWAITED_FIELD)
 end
 
--- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
--- `consumer` (nil if it was never delivered) and the delivery `count` are as XPENDING reports them.
-local function entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
-    local queue, id = source.queue, id_and_key(job, priority, entry_id)
-    local last_error, history, result = read_details(source, id)
-    local cancel, progress, rescue_counters
-    if consumer then -- only an entry that was delivered has these
-        local location = priority .. ':' .. entry_id
-        cancel, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
-        -- If a worker's lease has expired, these supersede the crash counts in the metadata.
-        rescue_counters = call('HGET', queue .. ':rescued', location)
-        encoded_meta = current_meta(queue, location, encoded_meta)
-    end
-    local worker = worker_of(consumer)
-    local expires_at = worker and lease_expiry(queue, worker) or 0
-    local is_reserved = expires_at > source.now
-
+-- Returns the fields in the order that job_info.c expects, with defaults for those `info` lacks.
+local function encode_job_info(source, cursor, info)
     return {
-        cursor,                                         --  1 paging cursor
-        is_reserved and JOBQ_RESERVED or JOBQ_READY,    --  2 state
-        source.name,                                    --  3 queue name
-        id,                                             --  4 job id
-        priority,                                       --  5 priority
-        entry_id,                                       --  6 stream entry id
-        count,                                          --  7 delivery count
-        is_reserved and worker or '',                   --  8 worker
-        expires_at,                                     --  9 expiry of the worker's lease
-        encoded_meta,                                   -- 10 metadata
-        0,                                              -- 11 reason of death
-        0,                                              -- 12 time of death or expiry
-        visible_part(source, job),                      -- 13 encoded job
-        rescue_counters or '',                          -- 14 rescue counters
-        optional(last_error),                           -- 15 last error
-        history or '',                                  -- 16 earlier attempts
-        cancel or '',                                   -- 17 cancel request (JOBQ_CANCEL_*)
-        0,                                              -- 18 end of the retention (0: unlimited)
-        -- 19 this delivery's progress, or else the stored result; neither with KEYS_ONLY
-        optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
-        unique_key_role(source, id, job),               -- 20 JOBQ_UNIQUE_*
-        read_awaited(source, id),                       -- 21 awaited attachment
-        omitted_bytes(source, job),                     -- 22 size of an omitted body
+        cursor, -- with which a listing continues after this job
+        info.state,
+        source.name,
+        info.id,
+        info.priority,
+        info.entry_id or '',
+        info.deliveries or 0,
+        info.worker or '',
+        info.lease_expires_at or 0,
+        info.meta,
+        info.death_reason or RDS_NO_REASON,
+        info.record_time or 0, -- such as the time of death (records.lua)
+        visible_part(source, info.job),
+        info.rescue_counters or '',
+        optional(info.last_error),
+        info.history or '',
+        info.cancel or '', -- a cancel request that is not in the metadata
+        info.kept_until or 0,
+        optional(info.progress or info.result),
+        unique_key_role(source, info.id, info.job),
+        optional(read_awaited(source, info.id)),
+        omitted_bytes(source, info.job),
     }
 end
 
--- Describes a record.
 local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
-    local state = reported_state(record, source.now)
-    -- Only done and dead jobs have a retention period.
-    local kept_until = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
-    if result and state == JOBQ_DONE and is_omitted(source, #result) then
-        result = nil
-    end
-
-    return {
-        cursor,                                         --  1 paging cursor
-        state,                                          --  2 state
-        source.name,                                    --  3 queue name
-        id,                                             --  4 job id
-        record.priority,                                --  5 priority
-        '',                                             --  6 stream entry id
-        0,                                              --  7 delivery count
-        '',                                             --  8 worker
-        0,                                              --  9 expiry of the worker's lease
-        record.meta,                                    -- 10 metadata
-        record.reason,                                  -- 11 reason of death
-        record.time,                                    -- 12 depends on the state (records.lua)
-        visible_part(source, record.job),               -- 13 encoded job
-        '',                                             -- 14 rescue counters
-        optional(last_error),                           -- 15 last error
-        history or '',                                  -- 16 earlier attempts
-        '',                                             -- 17 cancel request: in the metadata
-        kept_until,                                     -- 18 end of the retention (0: unlimited)
-        optional(result),                               -- 19 progress or result
-        unique_key_role(source, id, record.job),        -- 20 JOBQ_UNIQUE_*
-        read_awaited(source, id),                       -- 21 awaited attachment
-        omitted_bytes(source, record.job),              -- 22 size of an omitted body
+    local info = {
+        id = id,
+        state = reported_state(record, source.now),
+        priority = record.priority,
+        job = record.job,
+        meta = record.meta,
+        death_reason = record.reason,
+        record_time = record.time,
+        last_error = last_error,
+        history = history,
+        result = result,
     }
+    if not is_waiting(record) then -- only done and dead jobs have a retention period
+        info.kept_until = call('ZSCORE', source.queue .. ':expiry', id)
+    end
+    if result and info.state == JOBQ_DONE and is_omitted(source, #result) then
+        info.result = nil
+    end
+    return encode_job_info(source, cursor, info)
+end
+
+-- Adds what is known only about an entry that was delivered. It counts as reserved only while its
+-- worker's lease is valid.
+local function add_delivery_info(source, info, consumer)
+    local queue = source.queue
+    local location = info.priority .. ':' .. info.entry_id
+    local cancel, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
+    info.cancel = cancel
+    if source.form ~= RDS_FORM_KEYS_ONLY then
+        info.progress = progress
+    end
+    -- If a worker's lease has expired, these supersede the crash counts in the metadata.
+    info.rescue_counters = call('HGET', queue .. ':rescued', location)
+    info.meta = current_meta(queue, location, info.meta)
+
+    local worker = worker_of(consumer)
+    if worker then
+        info.lease_expires_at = lease_expiry(queue, worker)
+        if info.lease_expires_at > source.now then
+            info.state = JOBQ_RESERVED
+            info.worker = worker
+        end
+    end
+end
+
+-- `consumer` (nil if the entry was never delivered) and `deliveries` are as XPENDING reports them.
+local function entry_info(source, cursor, priority, entry_id, consumer, deliveries, job, meta)
+    local id = id_and_key(job, priority, entry_id)
+    local last_error, history, result = read_details(source, id)
+    local info = {
+        id = id,
+        state = JOBQ_READY,
+        priority = priority,
+        job = job,
+        meta = meta,
+        entry_id = entry_id,
+        deliveries = deliveries,
+        last_error = last_error,
+        history = history,
+        result = result,
+    }
+    if consumer then
+        add_delivery_info(source, info, consumer)
+    end
+    return encode_job_info(source, cursor, info)
 end

@@ -9,13 +9,7 @@
 --      The job's admission flags now say that it counts against the limit.
 --   3. The job ends. The journal gets a change of those flags, so the coordinator admits the next.
 --
--- The admission flags (JOBQ_ADMISSION_* in driver/interface/) are 0 for a job without limits:
---
---   ADMITTED      the job has passed its limits, and counts against them
---   ORDERED       it keeps its turn in its group while it waits for a retry
---   RATE_LIMITED  a rate limit has allowed it one start
---   STARTED       a worker has reported its start
---   WATCHED       it is still blocked, and the coordinator must be told if it is removed
+-- The admission flags (JOBQ_ADMISSION_* in driver/interface/) are 0 for a job without limits.
 --
 -- There are four kinds of entry, each written by one of the journal_* functions below. All but
 -- arrivals go into the stream :journal, as one binary field that journal.c decodes:
@@ -31,9 +25,9 @@
 --- @include "includes/job"
 --- @include "includes/notify"
 
--- ENTRY_PREFIX is the struct.pack format of the prefix. NO_MARK is the mark 0. ABSENT is the length
--- -1, which stands for a missing string.
-local ENTRY_PREFIX, NO_MARK, ABSENT = '<BBBBBi4', '\0\0\0\0\0\0\0\0', '\255\255\255\255'
+local ENTRY_PREFIX = '<BBBBBi4' -- the format for struct.pack()
+local NO_MARK = '\0\0\0\0\0\0\0\0'
+local ABSENT = '\255\255\255\255' -- the length -1, which stands for a missing string
 
 -- One worker processes all entries that a script writes, so only the first entry wakes a worker.
 local needs_no_wakeup = {} -- by queue
@@ -77,17 +71,24 @@ end
 local function journal_change(queue, job, old_admission, new_admission, event, reason, data)
     local id, header
     if event and is_journaled(job) then
-        id, header = id_and_key(job), header_of(job)
+        id = id_and_key(job)
+        header = header_of(job)
     elseif old_admission ~= new_admission then
-        event, reason, data = 0, 0, nil
+        event = JOBQ_JOB_EVENT_NONE
+        reason = RDS_NO_REASON
+        data = nil
     else
         return
     end
-    local prefix =
-        struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_CHANGE, old_admission, new_admission, event,
-            reason or 0, 0)
-    append_to_journal(queue, prefix .. NO_MARK .. with_length(group_of(job)) .. with_length(id) ..
-        with_length(header) .. with_length(data))
+
+    local count = 0
+    local prefix = struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_CHANGE, old_admission, new_admission,
+        event, reason or RDS_NO_REASON, count)
+    append_to_journal(queue, prefix .. NO_MARK ..
+        with_length(group_of(job)) ..
+        with_length(id) ..
+        with_length(header) ..
+        with_length(data))
 end
 
 -- Reports that a group had `count` fewer blocked jobs than the coordinator asked to admit, for
@@ -98,15 +99,19 @@ end
 -- later ones. If the mark is 10 and it has counted 12 when it reads this entry, the first 10 jobs
 -- are gone, but 2 may remain. The mark is a string, because a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
-    append_to_journal(queue,
-        struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, 0, 0, 0, count) ..
-        mark .. with_length(group) .. ABSENT .. ABSENT .. ABSENT)
+    local prefix = struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, JOBQ_ADMISSION_NONE,
+        JOBQ_JOB_EVENT_NONE, RDS_NO_REASON, count)
+    local no_id_header_or_data = ABSENT:rep(3)
+    append_to_journal(queue, prefix .. mark .. with_length(group) .. no_id_header_or_data)
 end
 
 -- Leaves a request for this queue's coordinator, for example about a changed limit or schedule, or
 -- from the coordinator of another queue. The C core encodes `message` and passes it to
 -- kv_commit.lua. It becomes the data of an otherwise empty entry.
 local function journal_message(queue, message)
-    append_to_journal(queue, struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_MESSAGE, 0, 0, 0, 0, 0) ..
-        NO_MARK .. ABSENT .. ABSENT .. ABSENT .. with_length(message))
+    local count = 0
+    local prefix = struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_MESSAGE, JOBQ_ADMISSION_NONE,
+        JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_NONE, RDS_NO_REASON, count)
+    local no_group_id_or_header = ABSENT:rep(3)
+    append_to_journal(queue, prefix .. NO_MARK .. no_group_id_or_header .. with_length(message))
 end

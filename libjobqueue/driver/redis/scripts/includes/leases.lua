@@ -31,25 +31,21 @@ end
 
 -- Returns when a delayed job next becomes due or a finished job's retention ends, or NEVER.
 local function next_job_time(queue)
-    return math.min(lowest_score(queue .. ':delayed') or NEVER,
-        lowest_score(queue .. ':expiry') or NEVER)
+    local next_due_at = lowest_score(queue .. ':delayed') or NEVER
+    local next_expiry_at = lowest_score(queue .. ':expiry') or NEVER
+    return math.min(next_due_at, next_expiry_at)
 end
 
 -- Returns when the jobs of a worker other than `own_worker` may first be rescued, or NEVER.
 local function next_rescue_time(queue, server_started_at, own_worker)
     -- Read the first two leases, because one may belong to `own_worker`.
     local workers = call('ZRANGE', queue .. ':workers', '0', '1')
-    local other = workers[1] ~= own_worker and workers[1] or workers[2]
-    return other and rescue_time(queue, other, server_started_at) or NEVER
-end
-
--- Returns the earliest next_job_time() of the queues KEYS[first..last], or 0 for never. Unless
--- `server_started_at` is false, their next_rescue_time() counts too.
-local function next_due_time(first, last, server_started_at)
-    local earliest = NEVER
-    for i = first, last do
-        earliest = math.min(earliest, next_job_time(KEYS[i]),
-            server_started_at and next_rescue_time(KEYS[i], server_started_at) or NEVER)
+    local worker = workers[1]
+    if worker == own_worker then
+        worker = workers[2]
     end
-    return earliest < NEVER and earliest or 0
+    if not worker then
+        return NEVER
+    end
+    return rescue_time(queue, worker, server_started_at)
 end

@@ -20,8 +20,10 @@ local function locate(queue, id)
     -- A malformed entry written by another program is not in :ids. It is given the id
     -- "malformed-PRIORITY-ENTRY_ID", which contains its location.
     local priority, entry_id = id:match('^malformed%-(%d%d?)%-(%d+%-%d+)$')
-    return priority and read_entry(queue .. ':p' .. priority, entry_id) and
-        priority .. ':' .. entry_id
+    if priority and read_entry(queue .. ':p' .. priority, entry_id) then
+        return priority .. ':' .. entry_id
+    end
+    return nil
 end
 
 -- Deletes the job if its retention has ended, and returns whether it still exists. An id can thus

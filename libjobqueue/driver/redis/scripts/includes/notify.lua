@@ -14,7 +14,8 @@
 local function wake_workers(queue, message, count)
     while count > 0 do
         local entry = call('ZPOPMAX', queue .. ':idle')
-        local channel, score = entry[1], entry[2]
+        local channel = entry[1]
+        local score = entry[2]
         if not channel then
             return false
         elseif score == 'inf' then

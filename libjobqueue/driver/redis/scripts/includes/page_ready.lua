@@ -11,6 +11,9 @@
 --             never delivered, then delayed jobs of that priority that are due
 --   position  the job's place in the section, such as its entry id
 --
+-- The streams are served in the order 19, 9, 18, 8 and so on. The cursor "3.1.1700-0" therefore
+-- continues in stream 8, among the jobs that were never delivered, after the entry 1700-0.
+--
 -- A parameter named `after` is the position after which to continue, or nil to start at the
 -- beginning.
 
@@ -19,11 +22,14 @@
 --- @include "includes/page_records"
 --- @include "includes/streams"
 
-local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
+local SECTION_RETURNED = 0
+local SECTION_NEW = 1
+local SECTION_DUE = 2
 
 -- Lists jobs that a worker has returned to the queue, or whose lease has expired.
 local function list_returned(page, rank, stream_no, after)
-    local next_entry = pending_entries(page, stream_no, after and '(' .. after or '-', NOT_RESERVED)
+    local from = after and '(' .. after or '-'
+    local next_entry = pending_entries(page, stream_no, from, JOBQ_READY)
     while page_room(page) > 0 do
         local entry = next_entry()
         if not entry then
@@ -46,9 +52,12 @@ local function list_new(page, rank, stream_no, after)
         return
     end
     for _, entry in ipairs(entries_after(stream, after, page_room(page))) do
-        local cursor = make_cursor(rank, SECTION_NEW, entry[1])
-        -- The entry is {entry id, fields}. It has no consumer (nil) and 0 deliveries.
-        add_entry_to_page(page, cursor, stream_no, entry[1], nil, 0, decode_entry(entry[2]))
+        local entry_id, fields = unpack(entry)
+        local job, meta = decode_entry(fields)
+        local consumer = nil
+        local deliveries = 0
+        local cursor = make_cursor(rank, SECTION_NEW, entry_id)
+        add_entry_to_page(page, cursor, stream_no, entry_id, consumer, deliveries, job, meta)
     end
 end
 
@@ -57,8 +66,11 @@ end
 local function list_due(page, rank, stream_no, after)
     if stream_no < RDS_PRIORITIES then
         list_records(page, JOBQ_DELAYED, {
-            max_time = page.now, after = after, priority = stream_no,
-            rank = rank, section = SECTION_DUE,
+            max_time = page.now,
+            after = after,
+            priority = stream_no,
+            rank = rank,
+            section = SECTION_DUE,
         })
     end
 end
@@ -66,9 +78,13 @@ end
 -- Continues within the cursor's section, and then lists each later section from its beginning.
 local function list_ready(page, cursor_rank, cursor_section, cursor_position)
     local list_section = {
-        [SECTION_RETURNED] = list_returned, [SECTION_NEW] = list_new, [SECTION_DUE] = list_due,
+        [SECTION_RETURNED] = list_returned,
+        [SECTION_NEW] = list_new,
+        [SECTION_DUE] = list_due,
     }
-    local first_rank, first_section = tonumber(cursor_rank or 0), tonumber(cursor_section or 0)
+    local first_rank = tonumber(cursor_rank or 0)
+    local first_section = tonumber(cursor_section or 0)
+
     -- priorities() returns the stream numbers in serving order, the highest precedence() first.
     for _, stream_no in ipairs(priorities(page.queue)) do
         local rank = RDS_STREAMS - 1 - precedence(stream_no)

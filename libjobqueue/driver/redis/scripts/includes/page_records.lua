@@ -13,18 +13,25 @@
 -- after the position `after`, unless that is nil.
 local function visit_sorted_set(page, key, later_than, max_time, after, visit)
     local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
-    local first = later_than and call('ZCOUNT', key, '-inf', later_than) or 0
+
+    -- The members to visit have the indexes from `first` up to, but excluding, `stop`.
+    local first = 0
+    if later_than then
+        first = call('ZCOUNT', key, '-inf', later_than)
+    end
     if after_time then -- id .. '\0' sorts just after the id, so the cursor's own job is skipped too
         first = math.max(first, count_before(key, after_time, after_id .. '\0'))
     end
+    local stop = call('ZCOUNT', key, '-inf', max_time)
 
-    local total = call('ZCOUNT', key, '-inf', max_time)
-    while page_room(page) > 0 and first < total do
-        local last = math.min(first + PAGE_SCAN_SIZE, total) - 1
-        local rows = call('ZRANGE', key, first, last, 'WITHSCORES')
-        for i = 1, #rows, 2 do
+    while page_room(page) > 0 and first < stop do
+        local last = math.min(first + PAGE_SCAN_SIZE, stop) - 1
+        local ids_and_times = call('ZRANGE', key, first, last, 'WITHSCORES')
+        for i = 1, #ids_and_times, 2 do
+            local id = ids_and_times[i]
+            local time = ids_and_times[i + 1]
             if page_room(page) > 0 then
-                visit(rows[i], rows[i + 1] .. '.' .. rows[i])
+                visit(id, time .. '.' .. id)
             end
         end
         first = first + PAGE_SCAN_SIZE
@@ -41,11 +48,14 @@ local function list_records(page, record_state, options)
     local max_time = options.max_time or '+inf'
     local function visit(id, position)
         local record = read_record(page.queue, id)
-        if record and not record.is_corrupt and record.state == record_state and
-            (not options.priority or record.priority == options.priority) then
-            local cursor = make_cursor(options.rank or 0, options.section or 0, position)
-            add_record_to_page(page, cursor, id, record)
+        if not record or record.is_corrupt or record.state ~= record_state then
+            return
         end
+        if options.priority and record.priority ~= options.priority then
+            return
+        end
+        local cursor = make_cursor(options.rank or 0, options.section or 0, position)
+        add_record_to_page(page, cursor, id, record)
     end
     visit_sorted_set(page, key, options.later_than, max_time, options.after, visit)
 end

@@ -3,8 +3,9 @@
 -- Reads and stores new jobs. Each is passed to a script as a push item of seven arguments:
 --
 --   1  "{prefix:queue}", the start of the queue's key names
---   2  priority; for an item that may replace the owner of its unique key, followed by "r" and
---      how many milliseconds after its first push that job must be due at the latest (0: no limit)
+--   2  priority, such as "5". The form "5r60000" also asks to replace the job that has the same
+--      unique key (debouncing). 60000 is `max_wait`: that job must be due at most so many
+--      milliseconds after its first push (0: no limit).
 --   3  job id
 --   4  due time (0: use the delay)
 --   5  delay in milliseconds
@@ -12,7 +13,7 @@
 --   7  the encoded job
 
 --- @include "includes/base"
---- @include "includes/blocked"
+--- @include "includes/block_jobs"
 --- @include "includes/job"
 --- @include "includes/locate"
 --- @include "includes/metadata"
@@ -27,15 +28,22 @@ local function read_item(first_arg)
     local queue, priority, id, due_at, delay, unique_key, job =
         unpack(ARGV, first_arg, first_arg + RDS_ITEM_ARGS - 1)
     return {
-        queue = queue, priority = priority:sub(1, 1), id = id, job = job,
-        due_at = tonumber(due_at), delay = tonumber(delay),
+        queue = queue,
+        priority = priority:sub(1, 1),
+        id = id,
+        job = job,
+        due_at = tonumber(due_at),
+        delay = tonumber(delay),
         unique_key = unique_key ~= '' and unique_key,
         max_wait = #priority > 1 and tonumber(priority:sub(3)), -- as in "5r60000"
     }
 end
 
 local function requested_due_time(item, now)
-    return item.due_at > 0 and item.due_at or now + item.delay
+    if item.due_at > 0 then
+        return item.due_at
+    end
+    return now + item.delay
 end
 
 -- Whether a job in any queue has the item's id. Only an id that the application chose can collide.
@@ -60,21 +68,28 @@ local capacities = {} -- by queue; 0 means unlimited
 local function ensure_stream_and_check_room(item)
     local queue = item.queue
     ensure_stream(queue, item.priority)
-    capacities[queue] = capacities[queue] or tonumber(call('GET', queue .. ':capacity')) or 0
+    if not capacities[queue] then
+        capacities[queue] = tonumber(call('GET', queue .. ':capacity')) or 0
+    end
     return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 
 -- Returns the metadata of a new job. Only a job with a group needs a sequence number, which keeps
 -- the group in push order.
 local function encode_new_meta(item, now, due_at)
-    return encode_meta(new_meta(now, due_at, group_of(item.job) and next_sequence(item.queue)))
+    local sequence = 0
+    if group_of(item.job) then
+        sequence = next_sequence(item.queue)
+    end
+    return encode_meta(new_meta(now, due_at, sequence))
 end
 
 -- Stores an item without any checks. The job becomes delayed if it is not due, blocked if it has a
 -- group (such as a customer) whose limits it must wait for, and otherwise ready. The stream of the
 -- item's priority must exist.
 local function store_item(item)
-    local queue, id = item.queue, item.id
+    local queue = item.queue
+    local id = item.id
     local has_due_time = item.due_at > 0 or item.delay > 0 -- otherwise the clock is not needed
     local due_at = has_due_time and requested_due_time(item, current_time())
     if has_due_time and due_at > current_time() then
@@ -85,8 +100,10 @@ local function store_item(item)
         block_jobs(queue, {item})
     else
         promote_earlier_jobs(queue) -- delayed jobs that are already due go first
-        call('HSET', queue .. ':ids', id, append_entry(queue, item.priority, item.job))
+        local location = append_entry(queue, item.priority, item.job)
+        call('HSET', queue .. ':ids', id, location)
     end
+
     add_route(queue, id) -- lets clients find the queue from the id
     if item.unique_key then
         call('HSET', queue .. ':unique', item.unique_key, id)
@@ -97,8 +114,10 @@ end
 -- key is in use. On a Cluster its queue must be in the script's hash slot.
 local function store_failure_hook(first_arg)
     local item = read_item(first_arg)
-    if (has_custom_id(item.job) and locate(item.queue, item.id)) or
-        (item.unique_key and call('HEXISTS', item.queue .. ':unique', item.unique_key) == 1) then
+    if has_custom_id(item.job) and locate(item.queue, item.id) then
+        return
+    end
+    if item.unique_key and call('HEXISTS', item.queue .. ':unique', item.unique_key) == 1 then
         return
     end
     ensure_stream(item.queue, item.priority)

@@ -9,7 +9,7 @@
 --
 --   claim, claimed_until  the token of the process that runs a round, and when its claim expires
 --   wake_at, flags        the wake-up time (0: none) and JOBQ_QUEUE_* flags from the last round
---   sequence              a counter that orders jobs that wait for a limit (includes/blocked.lua)
+--   sequence              a counter that orders jobs that wait for a limit (block_jobs.lua)
 --
 -- A token has 63 bits, which a Lua number cannot hold. It must stay a string.
 
@@ -28,14 +28,22 @@ local function queue_status(queue, now)
         return 0, 0, 0
     end
 
-    local flags, wake_at, claim_end =
+    local flags, wake_at, claimed_until =
         unpack(call('HMGET', key, 'flags', 'wake_at', 'claimed_until'))
-    local due_at, claimed_until = math.min(tonumber(wake_at or 0), NEVER), tonumber(claim_end or 0)
-    local is_due = due_at ~= 0 and due_at <= now
-    if not is_due and call('XLEN', journal) + call('EXISTS', arrivals) > 0 then
-        due_at = now
+
+    local due_at = math.min(tonumber(wake_at or 0), NEVER)
+    if due_at == 0 or due_at > now then
+        local has_events = call('XLEN', journal) + call('EXISTS', arrivals) > 0
+        if has_events then
+            due_at = now
+        end
     end
-    return tonumber(flags or 0), due_at, claimed_until > now and claimed_until or 0
+
+    claimed_until = tonumber(claimed_until or 0)
+    if claimed_until <= now then
+        claimed_until = 0
+    end
+    return tonumber(flags or 0), due_at, claimed_until
 end
 
 -- Returns when an idle worker could next run a round. The time may be in the past, or NEVER.
@@ -44,5 +52,8 @@ local function next_round_time(queue, now)
     if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then -- a round would let waiting jobs run
         due_at = now
     end
-    return due_at > 0 and math.max(due_at, claimed_until) or NEVER
+    if due_at > 0 then
+        return math.max(due_at, claimed_until)
+    end
+    return NEVER
 end

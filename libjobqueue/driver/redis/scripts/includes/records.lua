@@ -15,13 +15,15 @@
 --- @include "includes/base"
 --- @include "includes/metadata"
 
-local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', RDS_META_SIZE + 11 -- the fields take 11 bytes
+local RECORD_FIELDS = '<BBBi8' -- priority, state, reason and time, which take 11 bytes
+local RECORD_PREFIX_SIZE = RDS_META_SIZE + 11
 
 -- A delayed or blocked job needs no `time`, so that field holds 0 or the one flag of its state:
 --
 --   delayed  IS_SUCCESSOR  it waits for another job to release the unique key that both have
 --   blocked  GOES_FIRST    it is ahead of the other jobs that wait for the same limit
-local IS_SUCCESSOR, GOES_FIRST = 1, 1
+local IS_SUCCESSOR = 1
+local GOES_FIRST = 1
 
 -- Scripts describe where a job is stored with a string, its location. That is this constant for a
 -- record, and "priority:entry id" for an entry of a stream.
@@ -30,7 +32,9 @@ local IN_RECORDS = 'r'
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
 -- index (includes/blocked.lua). Dead jobs that were cancelled are in :cancelled instead of :dead.
 local INDEX_OF_STATE = {
-    [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':done', [JOBQ_DEAD] = ':dead',
+    [JOBQ_DELAYED] = ':delayed',
+    [JOBQ_DONE] = ':done',
+    [JOBQ_DEAD] = ':dead',
 }
 
 -- Each priority has two streams, such as 3 and 13 (streams.lua). A caller that takes a job out of a
@@ -46,14 +50,23 @@ end
 local function decode_record(encoded)
     if #encoded < RECORD_PREFIX_SIZE or encoded:byte(RDS_META_SIZE + 1) > JOBQ__TOP_PRIORITY then
         return {
-            meta = encode_meta(new_meta(0, 0)), priority = 0, state = JOBQ_DELAYED, reason = 0,
-            time = 0, job = encoded, is_corrupt = true,
+            meta = encode_meta(new_meta(0, 0)),
+            priority = 0,
+            state = JOBQ_DELAYED,
+            reason = RDS_NO_REASON,
+            time = 0,
+            job = encoded,
+            is_corrupt = true,
         }
     end
     local priority, state, reason, time = struct.unpack(RECORD_FIELDS, encoded, RDS_META_SIZE + 1)
     return {
-        meta = encoded:sub(1, RDS_META_SIZE), priority = priority, state = state, reason = reason,
-        time = time, job = encoded:sub(RECORD_PREFIX_SIZE + 1),
+        meta = encoded:sub(1, RDS_META_SIZE),
+        priority = priority,
+        state = state,
+        reason = reason,
+        time = time,
+        job = encoded:sub(RECORD_PREFIX_SIZE + 1),
     }
 end
 
@@ -63,7 +76,8 @@ end
 
 -- Returns the state that users see. A delayed job counts as ready once it is due.
 local function reported_state(record, now)
-    local is_due = record.state == JOBQ_DELAYED and record.time ~= IS_SUCCESSOR and
+    local is_due = record.state == JOBQ_DELAYED and
+        record.time ~= IS_SUCCESSOR and
         available_time_of(record.meta) <= now
     return is_due and JOBQ_READY or record.state
 end
@@ -75,6 +89,8 @@ end
 
 -- Returns a job's record if an index of dead jobs lists it, even if it is corrupt; otherwise false.
 local function read_dead_record(queue, id)
-    return (call('ZSCORE', queue .. ':dead', id) or call('ZSCORE', queue .. ':cancelled', id)) and
-        read_record(queue, id)
+    if call('ZSCORE', queue .. ':dead', id) or call('ZSCORE', queue .. ':cancelled', id) then
+        return read_record(queue, id)
+    end
+    return false
 end

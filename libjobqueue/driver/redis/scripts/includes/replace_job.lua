@@ -10,8 +10,9 @@
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
+--- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/job"
+--- @include "includes/edit_job"
 --- @include "includes/journal"
 --- @include "includes/locate"
 --- @include "includes/metadata"
@@ -25,8 +26,11 @@
 -- Returns the due time for a replacing item. Repeated replacement may postpone a job by at most
 -- max_wait after its first push.
 local function capped_due_time(item, now, enqueued_at)
-    local latest = item.max_wait > 0 and enqueued_at + item.max_wait or math.huge
-    return math.max(now, math.min(requested_due_time(item, now), latest))
+    local due_at = requested_due_time(item, now)
+    if item.max_wait > 0 then
+        due_at = math.min(due_at, enqueued_at + item.max_wait)
+    end
+    return math.max(now, due_at)
 end
 
 -- Stores the item as the successor for its unique key. Returns RDS_PUSH_* and the job's id.
@@ -41,9 +45,20 @@ local function add_successor(item, now)
     return RDS_PUSH_REPLACED, item.id
 end
 
--- Reads a job from its stream. Returns the job, its metadata and its admission flags (how it counts
--- against concurrency and rate limits), or nil if a worker has reserved it or it is gone.
-local function read_replaceable_entry(queue, location)
+-- The next two functions return the job to replace: the encoded `job`, its decoded `meta` (counters
+-- and times), and its `admission` (how it counts against concurrency and rate limits).
+
+-- A delayed or blocked job is a "record" in the hash :jobs.
+local function old_job_from_record(record)
+    return {
+        job = record.job,
+        meta = decode_meta(record.meta),
+        admission = admission_of(record.meta),
+    }
+end
+
+-- A ready job is an entry of a stream. Returns nil if a worker has reserved it or it is gone.
+local function old_job_from_stream(queue, location)
     local priority, entry_id = split_location(location)
     local stream = queue .. ':p' .. priority
     local consumer, delivery_count = read_pending(stream, entry_id)
@@ -51,66 +66,82 @@ local function read_replaceable_entry(queue, location)
         return nil
     end
     local job, encoded_meta = read_entry(stream, entry_id)
-    if job then
-        local admission = admission_of(current_meta(queue, location, encoded_meta))
-        return job, decode_meta(encoded_meta, entry_id, delivery_count), admission
+    if not job then
+        return nil
     end
+    return {
+        job = job,
+        meta = decode_meta(encoded_meta, entry_id, delivery_count),
+        admission = admission_of(current_meta(queue, location, encoded_meta)),
+    }
 end
 
--- Replaces the payload and due time of the job that waits under the item's unique key: the
--- successor if there is one, and otherwise `owner`. That job keeps its id. Returns RDS_PUSH_* and
--- the id of the job that will run, or nil if the owner has already finished.
-local function replace_by_unique_key(item, owner)
-    local queue, now = item.queue, current_time()
-
-    -- Find the job to replace. A ready or reserved job is in a stream. A job in any other state is
-    -- a "record" in the hash :jobs.
-    local successor = call('HGET', queue .. ':successor', item.unique_key)
-    local successor_record = successor and read_record(queue, successor)
-    local id = successor_record and successor or owner
-    local location = successor_record and IN_RECORDS or locate(queue, owner)
-    local record, old_job, meta, admission
-
-    if location == IN_RECORDS then
-        record = successor_record or read_record(queue, id)
-        if not is_waiting(record) then
-            return nil
-        end
-        old_job, meta, admission = record.job, decode_meta(record.meta), admission_of(record.meta)
-    elseif location then
-        old_job, meta, admission = read_replaceable_entry(queue, location)
-    end
-
-    -- An owner that may have done part of its work is not replaced; the item runs after it. Such an
-    -- owner is reserved (old_job is nil), or has attachments, such as the results of its steps.
-    -- old_job is also nil if someone has deleted the owner from Redis by hand.
-    if not old_job or (id == owner and call('EXISTS', attachments_key(queue, id)) == 1) then
-        return add_successor(item, now)
-    end
-
-    -- Build the new job, and discard what the old job's attempts have left behind.
-    local due_at = capped_due_time(item, now, meta.enqueued_at)
-    local job = with_id(inherit_retention(old_job, item.job), id)
-    journal_change(queue, old_job, admission, 0) -- frees the old job's place under its limits
-    reset_attempts(meta, now, due_at)
+-- Discards what the old job's attempts have left behind. Returns the job to store in its place,
+-- with its encoded metadata and due time.
+local function prepare_replacement(item, id, old, now)
+    local queue = item.queue
+    journal_change(queue, old.job, old.admission, JOBQ_ADMISSION_NONE) -- frees its share of limits
     call('ZREM', queue .. ':retrying', id)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id) -- its progress or result
     delete_attachments(queue, id)
 
-    -- Store the new job in place of the old one.
-    if successor_record then
-        store_successor(queue, id, item.priority, encode_meta(meta), job)
-        return RDS_PUSH_REPLACED, id
+    local job = with_id(inherit_retention(old.job, item.job), id)
+    local due_at = capped_due_time(item, now, old.meta.enqueued_at)
+    reset_attempts(old.meta, now, due_at)
+    return job, encode_meta(old.meta), due_at
+end
+
+-- Replaces the job `id`, which owns the key and has no successor. Returns the result for
+-- replace_by_unique_key().
+local function replace_key_owner(item, id, now)
+    local queue = item.queue
+    local location = locate(queue, id) -- nil if someone has deleted the job from Redis by hand
+    local record, old
+    if location == IN_RECORDS then
+        record = read_record(queue, id)
+        if not is_waiting(record) then
+            return nil
+        end
+        old = old_job_from_record(record)
+    elseif location then
+        old = old_job_from_stream(queue, location)
     end
+
+    -- An owner that may have done part of its work is not replaced; the item runs after it. Such an
+    -- owner is reserved (`old` is nil), or has attachments, such as the results of its steps.
+    if not old or call('EXISTS', attachments_key(queue, id)) == 1 then
+        return add_successor(item, now)
+    end
+
+    local job, encoded_meta, due_at = prepare_replacement(item, id, old, now)
     if record then
         delete_waiting_record(queue, id, record)
     else
         delete_entry(queue, location)
     end
     if due_at > now then
-        store_delayed(queue, id, item.priority, encode_meta(meta), job, due_at)
+        store_delayed(queue, id, item.priority, encoded_meta, job, due_at)
     else
-        store_ready_or_blocked(queue, id, item.priority, encode_meta(meta), job)
+        store_ready_or_blocked(queue, id, item.priority, encoded_meta, job)
     end
     return RDS_PUSH_REPLACED, id
+end
+
+-- Replaces the payload and due time of the job that waits under the item's unique key: the
+-- successor if there is one, and otherwise `owner`. That job keeps its id. Returns RDS_PUSH_* and
+-- the id of the job that will run, or nil if the job to replace has already finished.
+local function replace_by_unique_key(item, owner)
+    local queue = item.queue
+    local now = current_time()
+    local successor = call('HGET', queue .. ':successor', item.unique_key)
+    local record = successor and read_record(queue, successor)
+    if not record then
+        return replace_key_owner(item, owner, now)
+    elseif not is_waiting(record) then
+        return nil
+    end
+
+    local job, encoded_meta = prepare_replacement(item, successor, old_job_from_record(record), now)
+    store_successor(queue, successor, item.priority, encoded_meta, job)
+    return RDS_PUSH_REPLACED, successor
 end

@@ -25,7 +25,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/settle_delivery"

@@ -12,7 +12,7 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/detail"
+--- @include "includes/delivery"
 --- @include "includes/journal"
 --- @include "includes/metadata"
 --- @include "includes/settle_details"

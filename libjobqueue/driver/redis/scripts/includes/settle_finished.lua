@@ -6,6 +6,7 @@
 
 --- @include "includes/base"
 --- @include "includes/detail"
+--- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/metadata"

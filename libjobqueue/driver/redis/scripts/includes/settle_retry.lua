@@ -13,7 +13,7 @@
 -- journal, the queue's event log. A worker reads that later, and gives the slot to a blocked job.
 
 --- @include "includes/base"
---- @include "includes/job"
+--- @include "includes/edit_job"
 --- @include "includes/journal"
 --- @include "includes/metadata"
 --- @include "includes/retrying"

@@ -15,7 +15,7 @@
 -- the group's concurrency and rate limits allow it to run (includes/blocked.lua).
 
 --- @include "includes/base"
---- @include "includes/blocked"
+--- @include "includes/block_jobs"
 --- @include "includes/delete_job"
 --- @include "includes/job"
 --- @include "includes/metadata"

@@ -14,7 +14,6 @@
 -- them.
 
 --- @include "includes/base"
---- @include "includes/metadata"
 
 local GROUP, REQUEUED, RESCUED = 'workers', 'requeued', 'rescued'
 
