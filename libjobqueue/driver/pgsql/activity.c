@@ -10,7 +10,7 @@
  * keep is given as a total weight.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/admin.sql.inc"
+#include "driver/pgsql/sql/queries/activity.sql.inc"
 
 enum { NUMBERS_PER_ENTRY = JOBQ_ACTIVITY_SUMS + 4 }; /* also the kind, time, weight and peak */
 

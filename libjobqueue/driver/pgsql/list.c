@@ -5,7 +5,7 @@
 #include <jobqueue/inspect.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/admin.sql.inc"
+#include "driver/pgsql/sql/queries/list.sql.inc"
 
 int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
                      jobq_batch *out)

@@ -9,6 +9,7 @@
 #include "driver/output.h"
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/application.sql.inc"
+#include "driver/pgsql/sql/queries/application_flow.sql.inc"
 #include "util/alloc.h"
 
 static int build_statement(pgsql_store *store, jobq_tx_params *params, const char *sql,

@@ -36,6 +36,7 @@ CREATE TABLE @.schema_version (
 -- owner releases it. The waiting job is the owner's "successor".
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    -- When the job is or was due.
     available_at bigint NOT NULL,
     enqueued_at bigint NOT NULL,
     -- With `name`, this selects the handler.
@@ -65,6 +66,7 @@ CREATE TABLE @.job (
     deliveries bigint,
     failures bigint,
     crashes bigint,
+    -- How often the handler has put the job back in the queue.
     releases bigint,
     -- Deliveries whose lease expired before the job started.
     stalls bigint,
@@ -170,7 +172,7 @@ CREATE INDEX jobqueue_delayed_queue ON @.delayed (queue, due, seq) INCLUDE (is_s
     WHERE queue IS NOT NULL;
 
 -- Jobs that wait for a concurrency limit, a rate limit or their group's turn. `place` is the job's
--- rank, or its rank minus RANKS for a job that goes ahead of the rest of its group.
+-- rank, such as 19. A job that goes ahead of the rest of its group has its rank minus RANKS: -1.
 CREATE TABLE @.blocked (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,

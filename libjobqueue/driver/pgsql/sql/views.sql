@@ -29,48 +29,71 @@ EXCEPTION WHEN OTHERS THEN
 END $$;
 
 CREATE OR REPLACE VIEW {SCHEMA}.jobqueue_jobs AS
-SELECT j.id, j.queue, j.name,
-    CASE WHEN j.state = {DONE} THEN 'done'
+SELECT
+    j.id,
+    j.queue,
+    j.name,
+    CASE
+        WHEN j.state = {DONE} THEN 'done'
         WHEN j.state = {DEAD} THEN 'dead'
-        WHEN w.key IS NOT NULL THEN 'reserved'
+        WHEN live_worker.key IS NOT NULL THEN 'reserved'
         -- A successor waits for another job to release its unique key.
-        WHEN d.is_successor OR d.due > t.now_ms THEN 'delayed'
-        -- A job with a group is blocked until the group's limits admit it.
-        WHEN j.group_name IS NOT NULL AND j.admission & {ADMISSION_ADMITTED} = 0 AND d.seq IS NULL
+        WHEN delayed.is_successor OR delayed.due > clock.now_ms THEN 'delayed'
+        -- A job with a group, such as a customer, is blocked until the group's limits admit it.
+        WHEN j.group_name IS NOT NULL
+            AND (j.admission & {ADMISSION_ADMITTED}) = 0
+            AND delayed.seq IS NULL
             THEN 'blocked'
-        ELSE 'ready' END AS state,
-    w.id AS reserved_by,
-    to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
+        ELSE 'ready'
+    END AS state,
+    live_worker.id AS reserved_by,
+    to_timestamp(live_worker.lease_expires_at / 1000.0) AS reserved_until,
     -- `rank` is the sort key. It has two values per priority, and is lowest for the top one.
     {TOP_PRIORITY} - j.rank / 2 AS priority,
     j.version,
-    -- increment() adds 1 and treats NULL as 0, so this is failures + crashes + 1.
-    @.increment(j.failures) + @.increment(j.crashes) - 1 AS attempt,
+    -- MAX_COUNTER keeps a corrupt counter from overflowing, which would fail the whole query.
+    least(coalesce(j.failures, 0), {MAX_COUNTER})
+        + least(coalesce(j.crashes, 0), {MAX_COUNTER})
+        + 1 AS attempt,
     -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
     -- current reservation, so 1 is added if there is one.
-    @.increment(j.deliveries) - (r.seq IS NULL)::int AS deliveries,
+    CASE
+        WHEN reservation.seq IS NOT NULL THEN @.increment(j.deliveries)
+        ELSE least(coalesce(j.deliveries, 0), {MAX_COUNTER})
+    END AS deliveries,
     coalesce(j.failures, 0) AS failures,
     coalesce(j.crashes, 0) AS crashes,
     coalesce(j.releases, 0) AS releases,
     coalesce(j.stalls, 0) AS stalls,
-    @.increment(j.fence) - (r.seq IS NULL)::int AS fence,
+    CASE
+        WHEN reservation.seq IS NOT NULL THEN @.increment(j.fence)
+        ELSE least(coalesce(j.fence, 0), {MAX_COUNTER})
+    END AS fence,
     to_timestamp(j.enqueued_at / 1000.0) AS enqueued_at,
     to_timestamp(j.available_at / 1000.0) AS available_at,
     to_timestamp(j.died_at / 1000.0) AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
+        -- One WHEN for each reason, which gives its name.
         {REASON_CASES}
-        ELSE j.reason::text END AS reason,
+        ELSE j.reason::text
+    END AS reason,
     @.as_text(j.unique_key) AS unique_key,
-    -- chr(1) is the internal group in which jobs without a group wait for a limit.
+    -- The group as it was pushed. A job without one waits for limits in the internal group chr(1).
     nullif(@.as_text({group_without_suffix}), chr(1)) AS group_name,
     @.as_json(j.body) AS payload
 FROM @.job j
-CROSS JOIN @.now_ms() t(now_ms)
-LEFT JOIN @.reserved r ON r.seq = j.seq
-LEFT JOIN @.worker w ON w.key = r.worker AND w.lease_expires_at > t.now_ms
-LEFT JOIN @.delayed d
-    ON (d.is_successor, d.due, d.seq) = (@.is_successor(j.predecessor), j.available_at, j.seq)
--- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1). The second
--- condition is always true, and lets the planner use the partial index job_queue.
-WHERE NOT starts_with(j.queue, chr(1)) AND j.enqueued_at >= 0;
+CROSS JOIN @.now_ms() clock(now_ms)
+LEFT JOIN @.reserved reservation
+    ON reservation.seq = j.seq
+LEFT JOIN @.worker live_worker
+    ON live_worker.key = reservation.worker
+    AND live_worker.lease_expires_at > clock.now_ms
+LEFT JOIN @.delayed delayed
+    ON delayed.is_successor = @.is_successor(j.predecessor)
+    AND delayed.due = j.available_at
+    AND delayed.seq = j.seq
+-- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1).
+WHERE NOT starts_with(j.queue, chr(1))
+    -- Always true, but lets the planner use the partial index job_queue.
+    AND j.enqueued_at >= 0;

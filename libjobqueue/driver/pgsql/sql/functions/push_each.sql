@@ -12,6 +12,13 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT items[CASE WHEN cardinality(items) = 1 THEN 1 ELSE i END]
 $$;
 
+-- Returns when an item is due: at its time, or else after its delay, but never in the past. A time
+-- of 0 or NULL means that it has none. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.item_due_at(time_ms bigint, delay_ms bigint, now_ms bigint)
+RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
+    SELECT greatest(now_ms, coalesce(nullif(time_ms, 0), now_ms + delay_ms))
+$$;
+
 -- Returns a row for each item whose result is not PUSH_STORED. The arrays up to dedups_ms hold the
 -- arguments of push_one() for each item. limited_queues are those queues that have a capacity.
 --
@@ -31,38 +38,53 @@ DECLARE
     -- The free capacity of each of limited_queues.
     remaining bigint[];
     initially_remaining bigint[];
+    -- The position of item_queue in limited_queues, or NULL if it has no capacity.
     limited_index int;
 BEGIN
     remaining := ARRAY(
-        SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
+        SELECT @.remaining_capacity(queue, cardinality(ids)) FROM unnest(limited_queues) queue);
     initially_remaining := remaining;
+
     FOR i IN 1 .. cardinality(ids) LOOP
         item_queue := @.item_value(queues, i);
         item_flags := @.item_value(flags, i);
 
-        -- Report a taken unique key without trying the INSERT, which might have to wait.
-        -- A job that has a `predecessor` does not own its key.
+        -- Report a taken unique key at once, unless the item may replace its owner (max_waits).
         IF check_keys_first AND max_waits[i] IS NULL THEN
-            RETURN QUERY SELECT i, {PUSH_CONFLICT}, j.id FROM @.job j
-            WHERE j.queue = item_queue
-                AND j.unique_key = @.item_value(keys, i)
-                AND j.state = {LIVE} AND j.predecessor IS NULL;
+            RETURN QUERY
+            SELECT i AS item, {PUSH_CONFLICT} AS result, job.id AS owner_id
+            FROM @.job job
+            WHERE job.queue = item_queue
+                AND job.unique_key = @.item_value(keys, i)
+                AND job.state = {LIVE}
+                AND job.predecessor IS NULL; -- It owns the key, and does not just wait for it.
             CONTINUE WHEN FOUND;
         END IF;
 
-        -- Push the item. For a queue without a capacity, remaining[limited_index] is NULL.
         limited_index := array_position(limited_queues, item_queue);
-        SELECT i, p.result, p.owner_id INTO item, result, owner_id
-        FROM @.push_one(item_queue, ids[i],
-            @.item_value(names, i), @.item_value(versions, i),
-            @.item_value(ranks, i),
-            greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
-            @.item_value(keys, i), @.item_value(headers, i), bodies[i],
-            @.item_value(group_names, i), item_flags & {ITEM_JOURNALED} <> 0,
-            item_flags & {ITEM_TRACKED} <> 0, dedups_ms[i],
-            CASE WHEN item_flags & {ITEM_IGNORES_CAPACITY} = 0
-                THEN remaining[limited_index] END,
-            max_waits[i], now_ms) p;
+        SELECT i, pushed.result, pushed.owner_id
+        INTO item, result, owner_id
+        FROM @.push_one(
+            job_queue => item_queue,
+            job_id => ids[i],
+            job_name => @.item_value(names, i),
+            job_version => @.item_value(versions, i),
+            job_rank => @.item_value(ranks, i),
+            due_at => @.item_due_at(times[i], delays[i], now_ms),
+            key => @.item_value(keys, i),
+            job_header => @.item_value(headers, i),
+            job_body => bodies[i],
+            job_group => @.item_value(group_names, i),
+            is_journaled => (item_flags & {ITEM_JOURNALED}) <> 0,
+            is_tracked => (item_flags & {ITEM_TRACKED}) <> 0,
+            job_dedup_ms => dedups_ms[i],
+            remaining => CASE
+                WHEN (item_flags & {ITEM_IGNORES_CAPACITY}) = 0 THEN remaining[limited_index]
+                ELSE NULL -- unlimited
+            END,
+            max_wait => max_waits[i],
+            now_ms => now_ms
+        ) pushed;
 
         -- Count an added job against the capacity. A replacement adds a job only if the job that
         -- it should replace is running, in which case owner_id is the pushed id.
@@ -78,12 +100,18 @@ BEGIN
 
     -- Record how many jobs each of limited_queues has gained.
     INSERT INTO @.size_delta (queue, delta)
-    SELECT u.queue, u.initial - u.final
-    FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
-    WHERE u.initial > u.final;
+    SELECT queue, free_before - free_after AS delta
+    FROM unnest(limited_queues, initially_remaining, remaining)
+        AS limited(queue, free_before, free_after)
+    WHERE free_before > free_after;
+
     -- For each job that must wait for the limits of its group (such as a tenant), push_one() has
     -- left the workers a row in `journal`. Combine these rows into one per group.
-    PERFORM @.merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
+    PERFORM @.merge_arrivals(queue)
+    FROM unnest(queues) queue
+    WHERE has_groups
+    GROUP BY queue;
+
     -- A client that is told of a conflict assumes that the existing job is safe, so wait until the
     -- synchronous standbys have it.
     PERFORM @.await_standbys();

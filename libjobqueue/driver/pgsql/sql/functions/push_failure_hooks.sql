@@ -15,22 +15,45 @@ CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
     PERFORM @.push_items(
-        versions => array_agg(numbers[first_number + {HOOK_VERSION}]::int),
-        ranks => array_agg(numbers[first_number + {HOOK_RANK}]::smallint),
+        ids => array_agg(hook.id),
+        queues => array_agg(hook.queue),
+        names => array_agg(hook.name),
+        versions => array_agg(hook.version),
+        ranks => array_agg(hook.rank),
+        keys => array_agg(hook.unique_key),
+        headers => array_agg(hook.header),
+        bodies => array_agg(hook.body),
+        times => CASE
+            WHEN bool_and(hook.due = 0) THEN '{}' -- All are due now.
+            ELSE array_agg(@.resolve_due(hook.due, @.now_ms()))
+        END,
+        -- Hooks use none of the other options.
         delays => '{}',
-        times => CASE WHEN bool_and(numbers[first_number + {HOOK_DUE}] = 0) THEN '{}'
-            ELSE array_agg(@.resolve_due(numbers[first_number + {HOOK_DUE}], @.now_ms())) END,
-        ids => array_agg(convert_from(strings[first_string + {HOOK_ID}], 'UTF8')),
-        queues => array_agg(convert_from(strings[first_string + {HOOK_QUEUE}], 'UTF8')),
-        names => array_agg(convert_from(strings[first_string + {HOOK_NAME}], 'UTF8')),
-        keys => array_agg(strings[first_string + {HOOK_KEY}]),
-        headers => array_agg(strings[first_string + {HOOK_HEADER}]),
-        bodies => array_agg(strings[first_string + {HOOK_BODY}]),
-        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
+        max_waits => NULL,
+        group_names => NULL,
+        flags => ARRAY[0::smallint],
+        dedups_ms => '{}')
     FROM (
-        SELECT i * {HOOK_NUMBER_COUNT} + 1 AS first_number,
-            i * {HOOK_STRING_COUNT} + 1 AS first_string
-        FROM generate_series(0, cardinality(numbers) / {HOOK_NUMBER_COUNT} - 1) i) hook
-    WHERE numbers[first_number + {HOOK_POSITION}] = ANY (positions)
+        SELECT
+            numbers[first_number + {HOOK_POSITION}] AS request_position,
+            numbers[first_number + {HOOK_VERSION}]::int AS version,
+            numbers[first_number + {HOOK_RANK}]::smallint AS rank,
+            numbers[first_number + {HOOK_DUE}] AS due,
+            convert_from(strings[first_string + {HOOK_ID}], 'UTF8') AS id,
+            convert_from(strings[first_string + {HOOK_QUEUE}], 'UTF8') AS queue,
+            convert_from(strings[first_string + {HOOK_NAME}], 'UTF8') AS name,
+            strings[first_string + {HOOK_KEY}] AS unique_key,
+            strings[first_string + {HOOK_HEADER}] AS header,
+            strings[first_string + {HOOK_BODY}] AS body
+        FROM (
+            -- Where each hook starts in the arrays, which count from 1.
+            SELECT
+                i * {HOOK_NUMBER_COUNT} + 1 AS first_number,
+                i * {HOOK_STRING_COUNT} + 1 AS first_string
+            FROM generate_series(0, cardinality(numbers) / {HOOK_NUMBER_COUNT} - 1) i
+        ) starts
+    ) hook
+    WHERE hook.request_position = ANY (positions)
+    -- Without this, push_items() would also be called for no hooks.
     HAVING count(*) > 0;
 END $$;

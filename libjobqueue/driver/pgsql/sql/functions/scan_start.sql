@@ -9,7 +9,7 @@
 --
 -- A requeued job returns to its old position, which can lie before the marks. Requeuing therefore
 -- increments a counter, the queue's "epoch". Marks from an older epoch are ignored, and the scan
--- starts at the beginning.
+-- starts at the beginning. The epoch is the sum of the queue's rows in the table scan_epoch.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -23,8 +23,11 @@ $$;
 -- NULL to start at the beginning. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.ready_ranges(mark_at bigint[], mark_seq bigint[])
 RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTABLE AS $$
-    SELECT n - 1, coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1)
-    FROM generate_series(1, {RANKS}) n
+    SELECT
+        i - 1 AS rank, -- Ranks count from 0, and arrays from 1.
+        coalesce(mark_at[i], -1) AS after_at,
+        coalesce(mark_seq[i], -1) AS after_seq
+    FROM generate_series(1, {RANKS}) i
 $$;
 
 -- Checks for a ready job, locked or not. The table `rescued` has those taken from dead workers.
@@ -32,29 +35,36 @@ CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
-    IF known_epoch
-        <> (SELECT coalesce(sum(s.epoch), 0) FROM @.scan_epoch s WHERE s.queue = queue_name)
+    IF known_epoch <> (SELECT coalesce(sum(epoch), 0) FROM @.scan_epoch WHERE queue = queue_name)
     THEN
-        mark_at := NULL;
+        mark_at := NULL; -- The marks are outdated.
     END IF;
-    RETURN EXISTS (SELECT FROM @.rescued e WHERE e.queue = queue_name) OR EXISTS (
-        SELECT FROM @.ready_ranges(mark_at, mark_seq) r, LATERAL (
-            SELECT FROM @.ready e
-            WHERE e.queue = queue_name AND e.rank = r.rank
-                AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
-            LIMIT 1) head);
+
+    RETURN EXISTS (SELECT FROM @.rescued WHERE queue = queue_name)
+        OR EXISTS (
+            SELECT FROM @.ready_ranges(mark_at, mark_seq) scan, LATERAL (
+                SELECT FROM @.ready
+                WHERE queue = queue_name
+                    AND rank = scan.rank
+                    AND (available_at, seq) > (scan.after_at, scan.after_seq)
+                LIMIT 1
+            ) head);
 END $$;
 
--- Increments the epoch of each queue, which is the sum of the queue's rows in scan_epoch.
+-- Increments the epoch of each queue.
 --
--- An application's open transaction may have locked such a row. To avoid waiting, this increments
--- any row that is not locked, or else inserts one under its own transaction id.
+-- An application's open transaction may have locked a row of scan_epoch. To avoid waiting, this
+-- increments any row that is not locked, or else inserts one under its own transaction id.
 CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO @.scan_epoch AS s (queue, txid, epoch)
-    SELECT q, coalesce(
-        (SELECT x.txid FROM @.scan_epoch x WHERE x.queue = q LIMIT 1 FOR UPDATE SKIP LOCKED),
-        txid_current()), 1
-    FROM (SELECT DISTINCT unnest(queues) AS q) names
-    ON CONFLICT (queue, txid) DO UPDATE SET epoch = s.epoch + 1;
+    INSERT INTO @.scan_epoch AS existing (queue, txid, epoch)
+    SELECT
+        queue_name,
+        coalesce(
+            (SELECT txid FROM @.scan_epoch WHERE queue = queue_name LIMIT 1 FOR UPDATE SKIP LOCKED),
+            txid_current()
+        ) AS txid,
+        1 AS epoch
+    FROM (SELECT DISTINCT unnest(queues) AS queue_name) names
+    ON CONFLICT (queue, txid) DO UPDATE SET epoch = existing.epoch + 1;
 END $$;

@@ -6,39 +6,34 @@
 -- A settlement is accepted only if the worker still has the reservation: a row in `reserved`
 -- with the job's primary key `seq` and the `nonce`, a random number per fetch.
 --
--- Limits, chains and batches are not updated here. journal_changes() appends an event to the
--- journal, a table that workers process later. For a job that uses none of them, it does nothing.
---
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Applies the outcome `op` to a series of similar jobs, so that 100 retries take no more statements
 -- than one. The jobs of a series come from one queue and one fetch. Their settlements differ only
 -- in the array parameters, which have one element per job. Returns the accepted jobs, or NULL if
 -- there are none.
---
--- The parameters, and the outcomes that use them:
---
---   history_entries, results, errors   all: the "details", which are stored in job_detail
---   keep_ms                            done, dead: how long the job is retained. With 0, a done job
---                                      is deleted now, and a dead one never.
---   drop_body                          done: discard the payload and the attachments (stored steps
---                                      and signals)
---   dead_reason                        dead: why the job has died
---   new_failures to new_snoozed_for    dead, retry: the job's counters, as the worker computed them
---   the others                         retry, block: see settle_retry.sql and settle_requeue.sql
---
--- Every outcome increments `deliveries` and `fence` (the same count, but never reset). Counting the
--- delivery here saves an update of the job's row when it is reserved.
 CREATE OR REPLACE FUNCTION @.settle_series(
     worker_key int, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint,
-    keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false,
+    -- Done, dead: how long to retain the jobs. With 0, done jobs are deleted now, dead ones never.
+    keep_ms bigint DEFAULT 0,
+    -- Done: retain the jobs without their payloads.
+    drop_body boolean DEFAULT false,
+    -- All outcomes: the "details", which are stored in job_detail.
     history_entries bytea[] DEFAULT NULL, results bytea[] DEFAULT NULL, errors bytea[] DEFAULT NULL,
-    dead_reason bigint DEFAULT NULL, delays_ms bigint[] DEFAULT NULL,
+    -- Dead: why the jobs have died.
+    dead_reason bigint DEFAULT NULL,
+    -- Retry: the time until each job's next attempt.
+    delays_ms bigint[] DEFAULT NULL,
+    -- Dead, retry: the jobs' counters, as the worker has computed them.
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
     new_snoozed_since bigint DEFAULT NULL, new_snoozed_for bigint DEFAULT NULL,
-    new_group bytea DEFAULT NULL, awaits boolean DEFAULT false,
+    -- Retry, block: another group, such as a customer, whose limits apply from now on.
+    new_group bytea DEFAULT NULL,
+    -- Retry: the jobs wait for something such as a signal, and the delay is the timeout.
+    awaits boolean DEFAULT false,
+    -- Retry: other options, another payload and another priority for the next attempt.
     new_header bytea DEFAULT NULL, new_body bytea DEFAULT NULL, new_rank bigint DEFAULT NULL
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
@@ -48,23 +43,24 @@ DECLARE
     accepted bigint[];
     -- The jobs that step 2 has updated: all accepted ones, unless a row was deleted manually.
     settled bigint[];
-    -- What step 2 has found out about jobs that are now done or dead.
-    ended_ids text[];
-    successors bigint[];
-    with_attachments bigint[];
-    cancelled_count bigint;
+    -- The result of retain_done_jobs() or settle_dead(), for step 4.
+    ended record;
 BEGIN
     -- Step 1: end those reservations that the worker still has.
     WITH deleted AS (
-        DELETE FROM @.reserved r
-        WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
-        RETURNING r.seq, r.queue)
-    SELECT array_agg(d.seq), min(d.queue) INTO accepted, queue_name FROM deleted d;
+        DELETE FROM @.reserved
+        WHERE seq = ANY (seqs)
+            AND nonce = job_nonce
+            AND worker + 0 = worker_key -- `+ 0` makes the planner use the index on seq.
+        RETURNING seq, queue
+    )
+    SELECT array_agg(seq), min(queue) INTO accepted, queue_name FROM deleted;
+
     IF accepted IS NULL THEN
         RETURN NULL;
     ELSIF cardinality(accepted) < cardinality(seqs) THEN
         -- Drop the rejected jobs from all arrays.
-        accepted := ARRAY(SELECT a FROM unnest(accepted) a ORDER BY array_position(seqs, a));
+        accepted := ARRAY(SELECT seq FROM unnest(accepted) seq ORDER BY array_position(seqs, seq));
         history_entries := @.items_of_jobs(history_entries, seqs, accepted);
         results := @.items_of_jobs(results, seqs, accepted);
         errors := @.items_of_jobs(errors, seqs, accepted);
@@ -75,8 +71,8 @@ BEGIN
     -- Step 2: move the jobs to their next state.
     CASE op
     WHEN {OP_DONE} THEN
-        -- Free the jobs' share of their limits, and let their chains and batches continue. This
-        -- reads that share from job.admission, so it comes before the UPDATE.
+        -- Log an event that frees the jobs' share of their limits, and lets their chains and
+        -- batches continue. This reads the jobs' rows, so it comes before they change.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_DONE}, results => results);
         -- If the queue has a maximum size, make room for new jobs.
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
@@ -84,43 +80,14 @@ BEGIN
             PERFORM @.delete_jobs(seqs, now_ms);
             RETURN seqs;
         END IF;
-        WITH updated AS (
-            UPDATE @.job j SET
-                state = {DONE}, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
-                admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
-                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-                has_detail = j.has_detail OR adds_detail
-            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.has_attachments)
-        SELECT array_agg(u.seq), array_agg(u.id),
-            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL),
-            array_agg(u.seq) FILTER (WHERE u.has_attachments)
-        INTO settled, ended_ids, successors, with_attachments FROM updated u;
-        IF drop_body AND with_attachments IS NOT NULL THEN
-            PERFORM @.delete_attachments(queue_name, s) FROM unnest(with_attachments) s;
-        END IF;
+        ended := @.retain_done_jobs(queue_name, seqs, adds_detail, now_ms + keep_ms, drop_body);
+        settled := ended.settled;
 
     WHEN {OP_DEAD} THEN
-        PERFORM @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason);
-        WITH updated AS (
-            UPDATE @.job j SET
-                state = {DEAD}, died_at = now_ms, cancel = NULL, rescued = false, admission = 0,
-                -- `cancel` is set if someone asked to cancel the job while it was running.
-                reason = CASE WHEN j.cancel > 0 THEN {REASON_CANCELLED} ELSE dead_reason END,
-                keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-                failures = new_failures, crashes = new_crashes, releases = new_releases,
-                stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-                snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for,
-                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-                has_detail = j.has_detail OR adds_detail
-            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.reason)
-        SELECT array_agg(u.seq), array_agg(u.id),
-            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL),
-            count(*) FILTER (WHERE u.reason = {REASON_CANCELLED})
-        INTO settled, ended_ids, successors, cancelled_count FROM updated u;
-        -- Dead jobs still count towards the queue's maximum size, unless they were cancelled.
-        IF cancelled_count > 0 THEN
-            PERFORM @.free_capacity(queue_name, cancelled_count);
-        END IF;
+        ended := @.settle_dead(queue_name, seqs, adds_detail, now_ms, keep_ms, dead_reason,
+            new_failures, new_crashes, new_releases, new_stalls, new_snoozes, new_suspensions,
+            new_snoozed_since, new_snoozed_for);
+        settled := ended.settled;
 
     WHEN {OP_RETRY} THEN
         IF new_body IS NOT NULL THEN
@@ -142,17 +109,18 @@ BEGIN
         PERFORM @.append_history(seqs, history_entries, errors, results);
         -- Leave no details behind for jobs that no longer exist.
         IF cardinality(settled) IS DISTINCT FROM cardinality(seqs) THEN
-            DELETE FROM @.job_detail d
-            WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(settled, '{}'));
+            DELETE FROM @.job_detail
+            WHERE seq = ANY (seqs)
+                AND seq <> ALL (coalesce(settled, '{}'));
         END IF;
     END IF;
 
     -- Step 4: wake the clients that wait for ended jobs, and pass each job's unique key to the
     -- duplicate that waits for it (its successor).
     IF op IN ({OP_DONE}, {OP_DEAD}) THEN
-        PERFORM @.notify_jobs_ended(ended_ids, now_ms);
-        IF successors IS NOT NULL THEN
-            PERFORM @.promote_successors(seqs, successors, now_ms);
+        PERFORM @.notify_jobs_ended(ended.ids, now_ms);
+        IF ended.successors IS NOT NULL THEN
+            PERFORM @.promote_successors(seqs, ended.successors, now_ms);
         END IF;
     END IF;
     RETURN settled;
@@ -163,5 +131,5 @@ END $$;
 -- a job occurs twice, its first element counts.
 CREATE OR REPLACE FUNCTION @.items_of_jobs(items anyarray, seqs bigint[], wanted bigint[])
 RETURNS anyarray LANGUAGE sql IMMUTABLE AS $$
-    SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
+    SELECT ARRAY(SELECT items[array_position(seqs, seq)] FROM unnest(wanted) seq)
 $$;

@@ -15,8 +15,12 @@
 -- settlement.
 --
 -- Consecutive similar settlements form a "series", which is applied with one set of statements. The
--- caller sets FIELD_ENDS_SERIES in the last of each: for "retry, retry, dead", that column could be
--- 0, 1, 1. The loop collects a series in the series_ variables, and then applies it.
+-- caller marks the last of each:
+--
+--   i   FIELD_SEQ   FIELD_OP   FIELD_ENDS_SERIES   the loop
+--   1   70          retry      0                   collects job 70
+--   2   71          retry      1                   retries the jobs 70 and 71
+--   3   72          dead       1                   makes job 72 dead
 --
 -- A dead job's `failed` callback runs as a job of its own. hook_numbers and hook_strings describe
 -- those jobs, each of which is pushed only if its settlement is accepted.
@@ -27,26 +31,30 @@ CREATE OR REPLACE FUNCTION @.settle_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
+    settlement_count int := cardinality(errors);
     -- The fields of settlement i start at this index of `numbers`.
     base int;
+
+    -- The current series.
     series_seqs bigint[];
     series_delays bigint[];
     series_errors bytea[];
-    series_entries bytea[];
+    series_history bytea[];
     series_results bytea[];
     job_nonce bigint;
     op bigint;
     accepted bigint[];
+
     -- The values of i whose settlements were accepted, for push_failure_hooks().
     accepted_positions int[];
     requeued bigint[];
 BEGIN
-    FOR i IN 1 .. cardinality(errors) LOOP
+    FOR i IN 1 .. settlement_count LOOP
         base := (i - 1) * {FIELD_COUNT} + 1;
         series_seqs := series_seqs || numbers[base + {FIELD_SEQ}];
         series_delays := series_delays || numbers[base + {FIELD_DELAY}];
         series_errors := series_errors || errors[i];
-        series_entries := series_entries || history_entries[i];
+        series_history := series_history || history_entries[i];
         series_results := series_results || results[i];
         CONTINUE WHEN numbers[base + {FIELD_ENDS_SERIES}] = 0;
 
@@ -54,9 +62,13 @@ BEGIN
         job_nonce := numbers[base + {FIELD_NONCE}];
         op := numbers[base + {FIELD_OP}];
         IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
-            -- Such a series consists of one job.
-            accepted := CASE WHEN @.update_reserved_job(
-                worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
+            -- These are reports about a job that is still running. The series has only that job.
+            accepted := NULL;
+            IF @.update_reserved_job(worker_key, now_ms, series_seqs[1], job_nonce, op,
+                progress => results[i])
+            THEN
+                accepted := series_seqs;
+            END IF;
         ELSE
             accepted := @.settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
                 dead_reason => numbers[base + {FIELD_REASON}],
@@ -74,8 +86,11 @@ BEGIN
                 new_rank => numbers[base + {FIELD_RANK}],
                 new_header => new_headers[i],
                 new_body => new_bodies[i],
-                new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
-                history_entries => series_entries, results => series_results);
+                new_group => group_names[i],
+                delays_ms => series_delays,
+                errors => series_errors,
+                history_entries => series_history,
+                results => series_results);
         END IF;
 
         -- Add the accepted jobs to the result.
@@ -84,8 +99,8 @@ BEGIN
                 -- Convert positions in the series, which ends at i, to positions in the call. If a
                 -- job occurs twice in the series, its first settlement counts.
                 accepted_positions := accepted_positions || ARRAY(
-                    SELECT i - cardinality(series_seqs) + array_position(series_seqs, a)
-                    FROM unnest(accepted) a);
+                    SELECT i - cardinality(series_seqs) + array_position(series_seqs, seq)
+                    FROM unnest(accepted) seq);
             END IF;
             seqs := seqs || accepted;
             nonces := nonces || array_fill(job_nonce, ARRAY[cardinality(accepted)]);
@@ -98,16 +113,19 @@ BEGIN
         series_seqs := NULL;
         series_delays := NULL;
         series_errors := NULL;
-        series_entries := NULL;
+        series_history := NULL;
         series_results := NULL;
     END LOOP;
+
     IF accepted_positions IS NOT NULL THEN
         PERFORM @.push_failure_hooks(accepted_positions, hook_numbers, hook_strings);
     END IF;
+
     -- A worker resumes scanning a queue after the last job that it took, and would miss a job that
-    -- has returned to an earlier position. A new scan epoch makes it scan from the start.
+    -- has returned to an earlier position. A new scan epoch makes it scan from the start. Jobs that
+    -- were rescued from a dead worker are in a table that is always scanned from the start.
     IF requeued IS NOT NULL THEN
         PERFORM @.advance_scan_epoch(ARRAY(
-            SELECT j.queue FROM @.job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
+            SELECT queue FROM @.job WHERE seq = ANY (requeued) AND NOT rescued));
     END IF;
 END $$;

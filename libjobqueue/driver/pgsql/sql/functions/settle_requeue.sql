@@ -1,72 +1,47 @@
 -- SPDX-License-Identifier: MIT
 --
--- Takes jobs back from a worker without counting a failure. Both functions return the jobs that
--- still exist.
+-- Takes jobs back from a worker without counting a failure, for example when it stops.
 --
 -- settle_series() has already ended the reservations of the jobs, whose primary keys are `seqs`.
--- adds_detail says that it will store an error or history entry for them. The delivery that has
--- ended is counted in `deliveries` and in `fence` (the same count, but never reset).
---
--- Concurrency and rate limits count jobs by group, such as a customer. A job with a group is
--- "blocked" until its limits admit it, and then counts against them until job.admission is cleared.
--- journal_changes() tells the limits of that, and must be called before the UPDATE.
+-- adds_detail says that it will store an error, result or history entry for them in job_detail.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns each job to its old position in the table from which it was fetched: `ready`, or
--- `rescued` for a job that was recovered from a dead worker.
+-- Puts each job back at its old position in the table from which it was fetched: `ready`, or
+-- `rescued` for a job that was recovered from a dead worker. Returns the jobs that still exist.
 CREATE OR REPLACE FUNCTION @.settle_requeue(
     queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
-    changed record;
+    settled bigint[];
+    any_rescued boolean;
 BEGIN
     WITH updated AS (
-        UPDATE @.job j SET
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = ANY (seqs)
-        RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size, j.rescued
-    ), ready_entries AS (
+        UPDATE @.job SET
+            -- A delivery is counted when it ends. `fence` is the same count, but is never reset.
+            deliveries = @.increment(deliveries),
+            fence = @.increment(fence),
+            has_detail = has_detail OR adds_detail
+        WHERE seq = ANY (seqs)
+        RETURNING rank, available_at, seq, coalesce(length(body), 0) AS size, rescued
+    ), insert_ready AS (
         INSERT INTO @.ready (queue, rank, available_at, seq, size)
-        SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
-        WHERE NOT u.rescued ON CONFLICT DO NOTHING
-    ), rescued_entries AS (
+        SELECT queue_name, rank, available_at, seq, size
+        FROM updated
+        WHERE NOT rescued
+        ON CONFLICT DO NOTHING
+    ), insert_rescued AS (
         INSERT INTO @.rescued (queue, rank, available_at, seq, size)
-        SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
-        WHERE u.rescued ON CONFLICT DO NOTHING
+        SELECT queue_name, rank, available_at, seq, size
+        FROM updated
+        WHERE rescued
+        ON CONFLICT DO NOTHING
     )
-    SELECT array_agg(u.seq) AS seqs, bool_or(u.rescued) AS any_rescued
-    INTO changed FROM updated u;
+    SELECT array_agg(seq), bool_or(rescued) INTO settled, any_rescued FROM updated;
+
     -- Wake one worker per job. For rescued jobs, wake all (a NULL job_count), because the one
     -- that is chosen might not accept a rescued job at the moment.
-    PERFORM @.notify_queue(queue_name, now_ms, now_ms,
-        job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
-    RETURN changed.seqs;
-END $$;
-
--- Makes jobs wait for their limits, in new_group unless that is NULL. Admitting a job clears the
--- lowest bit of its sort key `rank` to move it ahead, which `| 1` reverts.
-CREATE OR REPLACE FUNCTION @.settle_block(
-    seqs bigint[], adds_detail boolean, new_group bytea
-) RETURNS bigint[] LANGUAGE plpgsql AS $$
-DECLARE
-    changed record;
-BEGIN
-    -- An admitted job has already waited for its turn, so block_jobs() puts it at the front of
-    -- its group. That must not happen if it moves to another group. In that case, first end its
-    -- admission in the old one.
-    IF new_group IS NOT NULL THEN
-        PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
-    END IF;
-    WITH updated AS (
-        UPDATE @.job j SET
-            admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
-            group_name = coalesce(new_group, j.group_name), rescued = false, rank = j.rank | 1,
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = ANY (seqs) RETURNING j.seq)
-    SELECT array_agg(u.seq) AS seqs INTO changed FROM updated u;
-    PERFORM @.block_jobs(seqs);
-    RETURN changed.seqs;
+    PERFORM @.notify_queue(queue_name, due_at => now_ms, now_ms => now_ms,
+        job_count => CASE WHEN NOT any_rescued THEN cardinality(seqs) ELSE NULL END);
+    RETURN settled;
 END $$;

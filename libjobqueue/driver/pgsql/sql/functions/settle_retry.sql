@@ -3,12 +3,11 @@
 -- Schedules the next attempt of jobs that a worker has run.
 --
 -- settle_series() has already ended the reservations of the jobs, whose primary keys are `seqs`.
--- adds_detail says that it will store an error or history entry for them. The delivery that has
--- ended is counted in `deliveries` and in `fence` (the same count, but never reset).
+-- adds_detail says that it will store an error, result or history entry for them in job_detail.
 --
 -- Concurrency and rate limits count jobs by group, such as a customer. A job with a group is
--- "blocked" until its limits admit it, and then counts against them until job.admission is cleared.
--- journal_changes() tells the limits of that, and must be called before the UPDATE.
+-- "blocked" until its limits admit it. The flags in job.admission then say that it counts against
+-- them. journal_changes() tells the limits that these flags are about to be cleared.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -30,48 +29,68 @@ BEGIN
     -- Each job becomes delayed if it is not due yet. A job that is due becomes blocked if it
     -- has a group, and otherwise ready.
     WITH updated AS (
-        UPDATE @.job j SET
-            -- A job with a cancel request is delivered at once, so that a worker cancels it.
-            -- So is a job whose signal arrived between the start of its wait and this
-            -- settlement. The sender has then cleared j.awaited.
-            available_at = now_ms + CASE
-                WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
-                ELSE greatest(delays_ms[array_position(seqs, j.seq)], 0) END,
-            awaited = CASE WHEN awaits THEN j.awaited END,
-            failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-            snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for, rescued = false,
-            -- `rank` is the sort key. Each priority has an even rank for admitted jobs, which
-            -- run first, and the next odd one for the others. `| 1` selects the odd one.
-            admission = j.admission & {ADMISSION_ORDERED}, rank = j.rank | 1,
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = ANY (seqs)
-        RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size,
-            j.group_name IS NOT NULL AS has_group, j.available_at > now_ms AS is_delayed
-    ), ready_entries AS (
+        UPDATE @.job SET
+            available_at = CASE
+                -- Someone has asked to cancel the job, which the next worker will do.
+                WHEN cancel IS NOT NULL THEN now_ms
+                -- The signal has already arrived, and its sender has cleared `awaited`.
+                WHEN awaits AND awaited IS NULL THEN now_ms
+                ELSE now_ms + greatest(delays_ms[array_position(seqs, seq)], 0)
+            END,
+            awaited = CASE WHEN awaits THEN awaited ELSE NULL END,
+            admission = admission & {ADMISSION_ORDERED},
+            rank = @.unadmitted_rank(rank), -- Admitting the job had moved it ahead in the queue.
+            rescued = false, -- It no longer matters whether an earlier worker died.
+            failures = new_failures,
+            crashes = new_crashes,
+            releases = new_releases,
+            stalls = new_stalls,
+            snoozes = new_snoozes,
+            suspensions = new_suspensions,
+            snoozed_since = new_snoozed_since,
+            snoozed_for = new_snoozed_for,
+            -- A delivery is counted when it ends. `fence` is the same count, but is never reset.
+            deliveries = @.increment(deliveries),
+            fence = @.increment(fence),
+            has_detail = has_detail OR adds_detail
+        WHERE seq = ANY (seqs)
+        RETURNING rank, available_at, seq,
+            coalesce(length(body), 0) AS size,
+            group_name IS NOT NULL AS has_group,
+            available_at > now_ms AS is_delayed
+    ), insert_ready AS (
         INSERT INTO @.ready (queue, rank, available_at, seq, size)
-        SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
-        WHERE NOT u.is_delayed AND NOT u.has_group ON CONFLICT DO NOTHING
-    ), delayed_entries AS (
+        SELECT queue_name, rank, available_at, seq, size
+        FROM updated
+        WHERE NOT is_delayed
+            AND NOT has_group
+        ON CONFLICT DO NOTHING
+    ), insert_delayed AS (
         INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
-        SELECT queue_name, u.rank, u.available_at, u.seq, u.size, u.has_group FROM updated u
-        WHERE u.is_delayed ON CONFLICT DO NOTHING
+        SELECT queue_name, rank, available_at AS due, seq, size, has_group
+        FROM updated
+        WHERE is_delayed
+        ON CONFLICT DO NOTHING
     )
-    SELECT array_agg(u.seq) AS seqs, count(*) FILTER (WHERE NOT u.is_delayed) AS due_count,
-        min(u.available_at) FILTER (WHERE u.is_delayed) AS next_due,
-        array_agg(u.seq) FILTER (WHERE u.has_group AND NOT u.is_delayed) AS to_block
-    INTO changed FROM updated u;
+    SELECT
+        array_agg(seq) AS seqs,
+        count(*) FILTER (WHERE NOT is_delayed) AS due_count,
+        min(available_at) FILTER (WHERE is_delayed) AS next_due,
+        array_agg(seq) FILTER (WHERE has_group AND NOT is_delayed) AS to_block
+    INTO changed
+    FROM updated;
+
     IF changed.to_block IS NOT NULL THEN
         PERFORM @.block_jobs(changed.to_block);
     END IF;
 
     -- Wake idle workers for the due jobs, and tell them when the first delayed job is due.
     IF changed.due_count > 0 THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms, changed.due_count);
+        PERFORM @.notify_queue(queue_name, due_at => now_ms, now_ms => now_ms,
+            job_count => changed.due_count);
     END IF;
     IF changed.next_due IS NOT NULL THEN
-        PERFORM @.notify_queue(queue_name, changed.next_due, now_ms);
+        PERFORM @.notify_queue(queue_name, due_at => changed.next_due, now_ms => now_ms);
     END IF;
     RETURN changed.seqs;
 END $$;
@@ -85,9 +104,11 @@ BEGIN
     IF new_group IS NOT NULL THEN
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
     END IF;
-    UPDATE @.job j SET
-        header = new_header, body = new_body, rank = new_rank,
-        admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
-        group_name = coalesce(new_group, j.group_name)
-    WHERE j.seq = ANY (seqs);
+    UPDATE @.job SET
+        header = new_header,
+        body = new_body,
+        rank = new_rank,
+        admission = CASE WHEN new_group IS NULL THEN admission ELSE 0 END,
+        group_name = coalesce(new_group, group_name)
+    WHERE seq = ANY (seqs);
 END $$;

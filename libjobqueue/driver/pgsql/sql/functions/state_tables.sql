@@ -13,6 +13,13 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
+-- Each priority has two ranks, such as 18 and 19. A job has the odd one until its limits admit it,
+-- and then the even one, so that it runs first. This returns the odd one. The planner inlines it.
+CREATE OR REPLACE FUNCTION @.unadmitted_rank(rank smallint) RETURNS int
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT rank | 1
+$$;
+
 -- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group, and must
 -- therefore stay blocked until the group's limits let it run. A successor is delayed even if it is
 -- due.
@@ -40,11 +47,14 @@ END $$;
 CREATE OR REPLACE FUNCTION @.blocked_entry(
     job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint
 ) RETURNS TABLE (row_id tid) LANGUAGE sql STABLE AS $$
-    SELECT e.row_id FROM (VALUES (job_rank), (job_rank - {RANKS})) v(place), LATERAL (
-        SELECT x.ctid AS row_id FROM @.blocked x
-        WHERE (x.queue, x.group_name, x.place, x.available_at, x.seq)
-            = (job_queue, job_group, v.place, due_at, job_seq)
-        LIMIT 1) e
+    SELECT entry.row_id
+    FROM (VALUES (job_rank), (job_rank - {RANKS})) candidate(place), LATERAL (
+        SELECT ctid AS row_id
+        FROM @.blocked
+        WHERE (queue, group_name, place, available_at, seq)
+            = (job_queue, job_group, candidate.place, due_at, job_seq)
+        LIMIT 1
+    ) entry
     LIMIT 1
 $$;
 
@@ -53,58 +63,88 @@ $$;
 CREATE OR REPLACE FUNCTION @.remove_entries(VARIADIC seqs bigint[], OUT removed bigint[])
 LANGUAGE plpgsql AS $$
 BEGIN
-    -- Unlike joins, the subqueries stay one index lookup per job, whatever the statistics are.
-    WITH j AS (
-        SELECT x.seq, x.queue, x.rank, x.available_at, x.predecessor, x.group_name
-        FROM @.job x WHERE x.seq = ANY (seqs)
-    ), ready AS (
-        DELETE FROM @.ready WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.ready
-            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
-        ) FROM j)) RETURNING seq
-    ), rescued AS (
-        DELETE FROM @.rescued WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.rescued
-            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
-        ) FROM j)) RETURNING seq
-    ), delayed AS (
-        DELETE FROM @.delayed WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.delayed
-            WHERE (is_successor, due, seq) = (@.is_successor(j.predecessor), j.available_at, j.seq)
-        ) FROM j)) RETURNING seq
-    ), blocked AS (
-        DELETE FROM @.blocked WHERE ctid = ANY (ARRAY(
-            SELECT row_id FROM j, @.blocked_entry(queue, group_name, rank, available_at, seq)
-            WHERE group_name IS NOT NULL))
-        RETURNING seq)
-    SELECT ARRAY(TABLE ready) || ARRAY(TABLE rescued) || ARRAY(TABLE delayed)
-        || ARRAY(TABLE blocked) INTO removed;
+    -- A job's row does not say which table has its entry, so all four are tried. Each DELETE looks
+    -- up the address (ctid) of every job's entry by its primary key, and deletes those rows. A join
+    -- would be shorter, but with outdated statistics it might scan the whole table.
+    WITH job AS (
+        SELECT seq, queue, rank, available_at, predecessor, group_name
+        FROM @.job
+        WHERE seq = ANY (seqs)
+    ), from_ready AS (
+        DELETE FROM @.ready
+        WHERE ctid = ANY (ARRAY(
+            SELECT (
+                SELECT ctid FROM @.ready
+                WHERE (queue, rank, available_at, seq)
+                    = (job.queue, job.rank, job.available_at, job.seq))
+            FROM job))
+        RETURNING seq
+    ), from_rescued AS (
+        DELETE FROM @.rescued
+        WHERE ctid = ANY (ARRAY(
+            SELECT (
+                SELECT ctid FROM @.rescued
+                WHERE (queue, rank, available_at, seq)
+                    = (job.queue, job.rank, job.available_at, job.seq))
+            FROM job))
+        RETURNING seq
+    ), from_delayed AS (
+        DELETE FROM @.delayed
+        WHERE ctid = ANY (ARRAY(
+            SELECT (
+                SELECT ctid FROM @.delayed
+                WHERE (is_successor, due, seq)
+                    = (@.is_successor(job.predecessor), job.available_at, job.seq))
+            FROM job))
+        RETURNING seq
+    ), from_blocked AS (
+        DELETE FROM @.blocked
+        WHERE ctid = ANY (ARRAY(
+            SELECT entry.row_id
+            FROM job, @.blocked_entry(queue, group_name, rank, available_at, seq) entry
+            WHERE job.group_name IS NOT NULL))
+        RETURNING seq
+    )
+    SELECT ARRAY(SELECT seq FROM from_ready)
+        || ARRAY(SELECT seq FROM from_rescued)
+        || ARRAY(SELECT seq FROM from_delayed)
+        || ARRAY(SELECT seq FROM from_blocked)
+    INTO removed;
 END $$;
 
--- Divides locked jobs into the waiting ones, whose entries it deletes (`removed`), and the reserved
--- ones. Workers move entries without locking the job, so a job can be missed by both lookups. The
--- loop then tries again.
+-- Prepares the cancellation of jobs whose rows in `job` the caller has locked. Deletes the entries
+-- of the waiting ones (`removed`), and finds the reserved ones. Workers move entries without
+-- locking the job, so a job can be missed by both lookups. The loop then tries again.
 CREATE OR REPLACE FUNCTION @.remove_waiting_entries(
     seqs bigint[], OUT removed bigint[], OUT reserved bigint[]
 ) LANGUAGE plpgsql AS $$
+DECLARE
+    missing bigint[] := seqs;
 BEGIN
     FOR attempt IN 1 .. 100 LOOP
-        removed := removed || @.remove_entries(VARIADIC seqs);
-        reserved := reserved || ARRAY(SELECT r.seq FROM @.reserved r WHERE r.seq = ANY (seqs));
-        seqs := ARRAY(SELECT unnest(seqs) EXCEPT SELECT unnest(removed || reserved));
-        IF seqs = '{}' THEN
+        removed := removed || @.remove_entries(VARIADIC missing);
+        reserved := reserved || ARRAY(SELECT seq FROM @.reserved WHERE seq = ANY (missing));
+        missing := ARRAY(SELECT unnest(missing) EXCEPT SELECT unnest(removed || reserved));
+        IF missing = '{}' THEN
             RETURN;
         END IF;
     END LOOP;
     RAISE serialization_failure USING MESSAGE = format(
         'jobqueue: cannot cancel job %s: its state keeps changing',
-        (SELECT j.id FROM @.job j WHERE j.seq = seqs[1]));
+        (SELECT id FROM @.job WHERE seq = missing[1]));
 END $$;
 
 -- The reservations of one queue. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.queue_reservations(queue_name text)
 RETURNS TABLE (seq bigint, lease_expires_at bigint) LANGUAGE sql STABLE AS $$
-    SELECT r.seq, w.lease_expires_at
-    FROM @.worker w, LATERAL (
+    SELECT reservation.seq, holder.lease_expires_at
+    FROM @.worker holder, LATERAL (
         -- `OFFSET 0` keeps the planner from turning the subquery into a join, so it stays one index
         -- lookup per row.
-        SELECT x.seq FROM @.reserved x WHERE x.worker = w.key AND x.queue = queue_name OFFSET 0
-    ) r
+        SELECT seq
+        FROM @.reserved
+        WHERE worker = holder.key
+            AND queue = queue_name
+        OFFSET 0
+    ) reservation
 $$;

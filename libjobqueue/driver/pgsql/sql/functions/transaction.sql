@@ -8,26 +8,40 @@
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Inserts the job with the id message_id at once. Returns that id and 'stored', 'duplicate' or
--- 'full'.
+-- Pushes a job. Returns its id, message_id, and 'stored', 'duplicate' or 'full'. tx_push in
+-- ../queries/application.sql describes the parameters, whose booleans are 0 or 1.
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
     dedup_ms bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    -- The formula converts the priority to a rank, as jobq__sql_rank() does in C. The NULLs are
-    -- `key` and `max_wait`: a unique key would stay locked until the application commits, so a job
-    -- that has one goes through add_message() instead.
-    pushed record := @.push_single(message_id, queue, name, version,
-        2 * ({TOP_PRIORITY} - priority) + 1, due, NULL, header, body, NULL, job_group,
-        is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);
+    pushed record := @.push_single(
+        job_id => message_id,
+        queue_name => queue,
+        job_name => name,
+        job_version => version,
+        -- The sort key: 1 for priority 9, 3 for priority 8, and so on, as in jobq__sql_rank().
+        job_rank => 2 * ({TOP_PRIORITY} - priority) + 1,
+        due => due,
+        job_header => header,
+        job_body => body,
+        job_group => job_group,
+        is_journaled => is_journaled <> 0,
+        is_tracked => is_tracked <> 0,
+        job_dedup_ms => nullif(dedup_ms, 0),
+        -- A unique key would stay locked until the application commits, so a job that has one goes
+        -- through add_message() instead.
+        key => NULL,
+        max_wait => NULL,
+        from_application => true);
 BEGIN
     id := message_id;
     result := CASE pushed.result
         WHEN {PUSH_STORED} THEN 'stored'
         WHEN {EEXISTS} THEN 'duplicate'
-        WHEN {EFULL} THEN 'full' END;
+        WHEN {EFULL} THEN 'full'
+    END;
 END $$;
 
 -- Leaves a message in the table `journal`, which a worker processes after the application's
@@ -38,8 +52,14 @@ CREATE OR REPLACE FUNCTION @.add_message(
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     INSERT INTO @.journal (queue, kind, id, mark, data)
-    VALUES (queue_name, {JOURNAL_MESSAGE}, job_id, @.now_ms(), message);
-    PERFORM @.notify_queue(queue_name, 0, @.now_ms(), always => true);
+    VALUES (
+        queue_name,
+        {JOURNAL_MESSAGE},
+        job_id,
+        @.now_ms(), -- `mark` tells the worker when the message was written.
+        message);
+    -- Notify even if no worker is idle now, because one may be by the time of the commit.
+    PERFORM @.notify_queue(queue_name, due_at => 0, now_ms => @.now_ms(), always => true);
     id := job_id;
     result := 'stored';
 END $$;
@@ -48,11 +68,12 @@ END $$;
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
 RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM FROM @.reserved r
-    WHERE r.seq = job_seq AND r.nonce = job_nonce
+    PERFORM FROM @.reserved
+    WHERE seq = job_seq
+        AND nonce = job_nonce
         -- `+ 0` rules out the index reserved_worker. The row is then found by its
         -- primary key, not by reading all reservations of the worker.
-        AND r.worker + 0 = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
+        AND worker + 0 = (SELECT key FROM @.worker WHERE id = worker_id)
     FOR UPDATE;
     RETURN FOUND;
 END $$;
@@ -66,19 +87,28 @@ DECLARE
     now_ms bigint := @.now_ms();
     -- The usual find_worker() could lock the worker's row, and so block the worker's heartbeat
     -- until the application commits.
-    worker_key int := (SELECT w.key FROM @.worker w WHERE w.id = worker_id);
+    worker_key int := (SELECT key FROM @.worker WHERE id = worker_id);
+    settled bigint[];
 BEGIN
-    -- settle_series() notifies only the workers that are idle now, but another may become idle
-    -- before the application commits. Therefore always notify if the job's end creates work: a
-    -- job that waits for its unique key (successor) can run, or a worker must update its limits
-    -- (admission), chain or batch.
-    PERFORM @.notify({NOTIFY_DELAYED} || j.queue)
-    FROM @.job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
-    PERFORM @.notify_queue(j.queue, now_ms, now_ms, always => true)
-    FROM @.job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
-    IF @.settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE}, keep_ms,
-        drop_body <> 0, ARRAY[history_entry], ARRAY[job_result]) IS NULL
-    THEN
+    -- The job's end can create work. settle_series() announces that only to workers that are idle
+    -- now, but another may become idle before the application commits. So always notify if:
+    -- 1. another job waits for this job's unique key;
+    PERFORM @.notify({NOTIFY_DELAYED} || queue)
+    FROM @.job
+    WHERE seq = job_seq
+        AND successor IS NOT NULL;
+    -- 2. the job counts against a limit (admission), or belongs to a chain or batch.
+    PERFORM @.notify_queue(queue, due_at => now_ms, now_ms => now_ms, always => true)
+    FROM @.job
+    WHERE seq = job_seq
+        AND (admission <> 0 OR journaled);
+
+    settled := @.settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE},
+        keep_ms => keep_ms,
+        drop_body => drop_body <> 0,
+        history_entries => ARRAY[history_entry],
+        results => ARRAY[job_result]);
+    IF settled IS NULL THEN
         RAISE object_not_in_prerequisite_state
             USING MESSAGE = format('jobqueue: the lease of job %s is lost', job_id);
     END IF;

@@ -13,37 +13,44 @@ CREATE OR REPLACE FUNCTION @.update_reserved_job(
     worker_key int, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
+    all_flags CONSTANT int := ~0;
     successor_seq bigint;
 BEGIN
-    PERFORM FROM @.reserved r
-    WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
+    PERFORM FROM @.reserved
+    WHERE seq = job_seq
+        AND nonce = job_nonce
+        AND worker + 0 = worker_key -- `+ 0` makes the planner use the index on seq.
+    FOR UPDATE;
     IF NOT FOUND THEN
         RETURN false;
     END IF;
 
     CASE op
     WHEN {OP_PROGRESS} THEN
-        INSERT INTO @.job_detail (seq, history, result) VALUES (job_seq, '{}', progress)
+        -- Until the job is done, the column `result` holds its progress.
+        INSERT INTO @.job_detail (seq, history, result)
+        VALUES (job_seq, '{}', progress)
         ON CONFLICT (seq) DO UPDATE SET result = excluded.result;
-        UPDATE @.job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
+        UPDATE @.job SET has_detail = true WHERE seq = job_seq AND NOT has_detail;
 
     WHEN {OP_FREE_KEY} THEN
         -- Release the job's unique key, which it owns as long as `predecessor` is NULL. If a
         -- duplicate job (its successor) waits for the key, that job gets it.
-        UPDATE @.job j SET predecessor = {KEY_RELEASED}
-        WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
+        UPDATE @.job SET predecessor = {KEY_RELEASED}
+        WHERE seq = job_seq
+            AND predecessor IS NULL
+        RETURNING successor INTO successor_seq;
         IF successor_seq IS NOT NULL THEN
             PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms);
         END IF;
 
     WHEN {OP_STARTED} THEN
-        -- job.admission has flags that say how the job counts against its limits. Report that it
-        -- keeps them all (~0) and gains one. The call returns false if that changes nothing, as for
-        -- a job without limits.
+        -- The flags in job.admission say how the job counts against its limits. journal_changes()
+        -- tells the limits of the new flag. It returns false if the job has it, or has no limits.
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
-            kept_flags => ~0, added_flags => {ADMISSION_STARTED})
+            kept_flags => all_flags, added_flags => {ADMISSION_STARTED})
         THEN
-            UPDATE @.job j SET admission = j.admission | {ADMISSION_STARTED} WHERE j.seq = job_seq;
+            UPDATE @.job SET admission = admission | {ADMISSION_STARTED} WHERE seq = job_seq;
         END IF;
     END CASE;
     RETURN true;

@@ -38,43 +38,58 @@
 
 -- fragment: ENTRY_POINT
 -- The settings of a function that clients call. The functions that it calls inherit them.
-SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off
-SET enable_bitmapscan = off SET max_parallel_workers_per_gather = 0
+SET search_path = pg_catalog, pg_temp
+SET jit = off
+SET enable_seqscan = off
+SET enable_bitmapscan = off
+SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
 
 -- fragment: unreserved_state
 -- The state that is reported for the job j at the time now_ms, unless it is reserved. job.state
--- does not distinguish the states of a live job, so they are derived:
--- - DELAYED: it waits for another job's unique key (it is a "successor"), or for its due time.
--- - BLOCKED: it waits for a limit.
--- - READY: otherwise.
-CASE WHEN j.state <> {LIVE} THEN j.state
-    WHEN @.is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM @.delayed e
-        WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq)
-    THEN {DELAYED}
+-- does not distinguish the states of a live job, so they are derived.
+CASE
+    -- It is DONE or DEAD.
+    WHEN j.state <> {LIVE} THEN j.state
+    -- It waits for another job's unique key.
+    WHEN @.is_successor(j.predecessor) THEN {DELAYED}
+    -- It waits for its due time.
+    WHEN j.available_at > now_ms AND (
+        SELECT true
+        FROM @.delayed delayed_entry
+        WHERE NOT delayed_entry.is_successor
+            AND delayed_entry.due = j.available_at
+            AND delayed_entry.seq = j.seq
+    ) THEN {DELAYED}
+    -- It waits for a concurrency or rate limit.
     WHEN j.group_name IS NOT NULL AND EXISTS (
-        SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0)
-    THEN {BLOCKED}
-    ELSE {READY} END
+        SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0
+    ) THEN {BLOCKED}
+    ELSE {READY}
+END
 
 -- fragment: may_be_retrying
 -- Preselects the jobs for is_retrying, and is the condition of the index jobqueue_job_retrying.
 -- `suspensions` counts the runs that ended in order to continue later. `awaited` is set while a job
 -- waits for a signal, which is not a retry.
-(failures > 0 OR crashes > 0 OR suspensions > 0) AND state = {LIVE} AND awaited IS NULL
+(failures > 0 OR crashes > 0 OR suspensions > 0)
+    AND state = {LIVE}
+    AND awaited IS NULL
 
 -- fragment: is_retrying
--- Whether the job j of the queue queue_name waits for another try at the time now_ms. It does in
--- two cases:
--- - An attempt has failed or crashed, and no live worker has the job.
--- - One step of its handler has failed and will be repeated. This counts only as a suspension, as a
---   sleep does. Such a job is recognized by being delayed and having a stored error, although its
---   handler has never released it (put it back in the queue).
-{may_be_retrying} AND CASE WHEN j.failures > 0 OR j.crashes > 0
-    THEN j.seq NOT IN (
-        SELECT r.seq FROM @.queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms)
-    ELSE coalesce(j.releases, 0) = 0 AND j.available_at > now_ms
-        AND (SELECT d.error IS NOT NULL FROM @.job_detail d WHERE d.seq = j.seq) END
+-- Whether the job j of the queue queue_name waits for another try at the time now_ms.
+{may_be_retrying} AND CASE
+    -- An attempt has failed or crashed. The job waits unless a live worker has it.
+    WHEN j.failures > 0 OR j.crashes > 0 THEN j.seq NOT IN (
+        SELECT reservation.seq
+        FROM @.queue_reservations(queue_name) reservation
+        WHERE reservation.lease_expires_at > now_ms)
+    -- The job was only suspended: either it sleeps, or it will repeat a failed step of its handler.
+    -- A stored error shows the latter, unless the handler has released (requeued) the job before.
+    ELSE coalesce(j.releases, 0) = 0
+        AND j.available_at > now_ms
+        AND (SELECT detail.error IS NOT NULL FROM @.job_detail detail WHERE detail.seq = j.seq)
+END
 
 -- fragment: lane_separator
 -- Jobs wait for limits by group, such as a customer. If a limit or pause applies to only some jobs
@@ -83,5 +98,6 @@ CASE WHEN j.state <> {LIVE} THEN j.state
 set_byte(' ', 0, {LANE_SEPARATOR})
 
 -- fragment: group_without_suffix
--- The group with which the job j was pushed, without the suffix of its lane.
+-- The group with which the job j was pushed, without the suffix of its lane. If the separator were
+-- "/", both "acme/reports" and "acme" would give "acme".
 substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)

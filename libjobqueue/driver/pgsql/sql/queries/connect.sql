@@ -6,23 +6,30 @@
 -- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: init_session
--- Sets a safe search path, unless the backend is not the expected one and thus belongs to a pooler.
--- In binary format, backend_start is an integer of microseconds.
+-- Returns the process id and start time of the backend (the server process), for terminate_backend.
+-- Also sets a safe search path, unless there is a pooler, whose backends other clients share. A
+-- pooler shows in that :expected_pid, the id reported on connecting, is not the backend's.
 -- params: expected_pid
-SELECT a.pid, a.backend_start,
-    CASE WHEN a.pid OPERATOR(pg_catalog.=) :expected_pid
-        THEN pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false) END
+SELECT
+    backend.pid,
+    backend.backend_start,
+    CASE WHEN backend.pid OPERATOR(pg_catalog.=) :expected_pid
+        THEN pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false)
+    END AS search_path
 FROM (
-    SELECT pg_catalog.pg_backend_pid() AS pid,
+    SELECT
+        pg_catalog.pg_backend_pid() AS pid,
         (SELECT backend_start FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()))
-) a;
+) backend;
 
 -- name: terminate_backend
--- Returns 0 once the backend is gone. The start time guards against a reused process id.
+-- Ends the backend of an earlier connection, and returns 0 once it is gone. The start time guards
+-- against a reused process id. The driver has read that time in binary format, as an integer of
+-- microseconds, so the binary forms are compared.
 -- params: pid, started_us
-SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid))
-FROM pg_catalog.pg_stat_get_activity(:pid::integer) a
-WHERE pg_catalog.timestamptz_send(a.backend_start)
+SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(backend.pid))
+FROM pg_catalog.pg_stat_get_activity(:pid::integer) backend
+WHERE pg_catalog.timestamptz_send(backend.backend_start)
     OPERATOR(pg_catalog.=) pg_catalog.int8send(:started_us);
 
 -- name: commit

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queries for `jobqueue doctor`.
+-- Queries for `jobqueue doctor`, which warns of server settings and conditions that can lose jobs
+-- or slow the queues down.
 --
 -- `@.` stands for the store's schema. common.sql explains the notation.
 
@@ -8,21 +9,34 @@
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
 
--- fragment: setting(name)
-(SELECT s.setting::bigint FROM pg_settings s WHERE s.name = {name})
+-- fragment: integer_setting(name)
+-- Unlike current_setting(), this has no unit: 5000 instead of '5s'.
+(SELECT setting::bigint FROM pg_settings WHERE name = {name})
 
 -- name: get_server_status
-SELECT current_setting('fsync'), current_setting('full_page_writes'),
-    current_setting('synchronous_commit'), current_setting('autovacuum'),
-    current_setting('server_version'), {setting('idle_in_transaction_session_timeout')},
-    {setting('statement_timeout')}, {setting('max_connections')},
+SELECT
+    current_setting('fsync') AS fsync,
+    current_setting('full_page_writes') AS full_page_writes,
+    current_setting('synchronous_commit') AS synchronous_commit,
+    current_setting('autovacuum') AS autovacuum,
+    current_setting('server_version') AS server_version,
+    {integer_setting('idle_in_transaction_session_timeout')} AS idle_in_transaction_timeout_ms,
+    {integer_setting('statement_timeout')} AS statement_timeout_ms,
+    {integer_setting('max_connections')} AS max_connections,
     (SELECT count(*) FROM pg_stat_activity) AS sessions,
     (pg_notification_queue_usage() * 100)::bigint AS notification_queue_percent,
-    (SELECT max(extract(epoch FROM clock_timestamp() - a.xact_start))::bigint
-        FROM pg_stat_activity a
-        WHERE a.datname = current_database() AND a.backend_type = 'client backend'
+    -- An old transaction keeps vacuum from removing deleted rows.
+    (
+        SELECT max(extract(epoch FROM clock_timestamp() - xact_start))::bigint
+        FROM pg_stat_activity
+        WHERE datname = current_database()
+            AND backend_type = 'client backend'
     ) AS oldest_transaction_seconds,
-    (SELECT max(s.n_dead_tup) FROM pg_stat_all_tables s
-        WHERE s.relid = ANY (ARRAY['@.job'::regclass, '@.ready'::regclass, '@.reserved'::regclass,
+    -- The most such rows in any of the busy tables.
+    (
+        SELECT max(n_dead_tup)
+        FROM pg_stat_all_tables
+        WHERE relid = ANY (ARRAY[
+            '@.job'::regclass, '@.ready'::regclass, '@.reserved'::regclass,
             '@.blocked'::regclass, '@.journal'::regclass, '@.kv'::regclass])
     ) AS dead_rows;

@@ -1,22 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inspecting the schema and preparing a migration.
+-- Reads the version of the store's tables, and prepares their migration (schema.c).
 --
 -- `@.` stands for the store's schema. common.sql explains the notation.
 
+-- fragment: default_of_version_column(number)
+-- The table schema_version is empty. It stores the versions as the defaults of its columns, so that
+-- a schema-only dump has them. This is NULL if the table does not exist.
+(
+    SELECT pg_catalog.pg_get_expr(adbin, adrelid)::int
+    FROM pg_catalog.pg_attrdef
+    WHERE adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
+        AND adnum OPERATOR(pg_catalog.=) {number}::smallint
+)
+
 -- name: get_schema_state
--- Reads only the catalog, so it also works if the schema does not exist. It can run under any
--- search path. The versions are the defaults of the first two columns of schema_version.
-SELECT (
-        SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef d
-        WHERE d.adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
-            AND d.adnum OPERATOR(pg_catalog.=) 1::smallint
-    ) AS version,
-    (
-        SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef d
-        WHERE d.adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
-            AND d.adnum OPERATOR(pg_catalog.=) 2::smallint
-    ) AS compatible_version,
+-- compatible_version is the oldest version whose library can still use the tables. Every function
+-- and operator is qualified, because the search path is unknown behind a pooler.
+SELECT
+    {default_of_version_column(1)} AS version,
+    {default_of_version_column(2)} AS compatible_version,
     pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL AS schema_exists;
 
 -- name: begin_migration
@@ -28,34 +31,44 @@ SET LOCAL standard_conforming_strings = on;
 -- params: lock_key
 SELECT pg_advisory_xact_lock(:lock_key);
 
+-- name: create_schema
+CREATE SCHEMA {SCHEMA};
+
+-- name: list_missing_routines
+-- Lists the store's functions and view that the database lacks. :function_names has a name once per
+-- overload, so a function is missing if the array has its name more often than the catalog.
+-- params: function_names
+SELECT 'function' AS kind, 'jobqueue_' || function_name AS name
+FROM unnest(:function_names) function_name
+GROUP BY function_name
+HAVING count(*) > (
+    SELECT count(*)
+    FROM pg_proc
+    WHERE pronamespace = to_regnamespace('{SCHEMA}')
+        AND proname = ('jobqueue_' || function_name)::name)
+UNION ALL
+SELECT 'view' AS kind, 'jobqueue_jobs' AS name
+WHERE to_regclass('{SCHEMA}.jobqueue_jobs') IS NULL
+ORDER BY kind, name;
+
+-- name: save_grantees
+-- Remembers which roles can execute the store's functions, so that ../privileges.sql can grant them
+-- the new functions too. That script takes no parameters, so its input goes into two settings that
+-- last until the transaction ends.
+-- params: function_names
+WITH grantees AS (
+    SELECT CASE acl.grantee WHEN 0 THEN 'PUBLIC' ELSE acl.grantee::regrole::text END AS role_name
+    FROM pg_proc, aclexplode(proacl) acl
+    WHERE pronamespace = to_regnamespace('{SCHEMA}')
+        -- The grants on three main functions stand for all of them.
+        AND proname IN ('jobqueue_push_single', 'jobqueue_exchange', 'jobqueue_maintain')
+)
+SELECT
+    set_config('jobqueue.functions', :function_names::text, true),
+    set_config('jobqueue.grantees', coalesce(string_agg(DISTINCT role_name, ', '), ''), true)
+FROM grantees;
+
 -- name: limit_lock_wait
 -- While a migration waits for a table lock, all other clients wait behind it. It gives up before
 -- they reach the default read_timeout.
 SET LOCAL lock_timeout = '3s';
-
--- name: create_schema
-CREATE SCHEMA {SCHEMA};
-
--- name: save_grantees
--- Stores the input of ../privileges.sql: the functions, and the roles that can execute them now.
--- The grants on three main functions stand for all of them.
--- params: function_names
-SELECT set_config('jobqueue.functions', :function_names::text, true),
-    set_config('jobqueue.grantees', coalesce(string_agg(
-        DISTINCT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END, ', '
-    ), ''), true)
-FROM pg_proc p, aclexplode(p.proacl) a
-WHERE p.pronamespace = to_regnamespace('{SCHEMA}')
-    AND p.proname IN ('jobqueue_push_single', 'jobqueue_exchange', 'jobqueue_maintain');
-
--- name: list_missing_routines
--- The array contains the name of a function once per overload.
--- params: function_names
-SELECT 'function', 'jobqueue_' || f FROM unnest(:function_names) f
-GROUP BY f
-HAVING count(*) > (
-    SELECT count(*) FROM pg_proc p
-    WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname = ('jobqueue_' || f)::name)
-UNION ALL
-SELECT 'view', 'jobqueue_jobs' WHERE to_regclass('{SCHEMA}.jobqueue_jobs') IS NULL
-ORDER BY 1, 2;

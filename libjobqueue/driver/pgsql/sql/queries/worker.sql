@@ -8,16 +8,6 @@
 
 -- name: exchange
 -- Stores the outcomes of finished jobs and reserves new jobs, in one round trip.
---
---   done_*                        completed jobs that only need deleting
---   settlement_numbers to bodies  all other outcomes, such as retries
---   hook_*                        jobs to push that run the `failed` callbacks of dead jobs
---   queues to marks_seq           the queues, and where to resume their scans (../../scan_start.c)
---   max_*                         how much to reserve
---   due_mark                      the time up to which delayed jobs have been made ready
---   listener_key to wakeups       the connection's subscription to notifications of new jobs
---   running_*                     the started jobs, which count as crashed if the worker dies
---
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
 -- params: settlement_numbers, errors, history_entries, results, groups, headers, bodies
 -- params: hook_numbers, hook_strings
@@ -25,12 +15,25 @@
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
 -- params: running_seqs, running_nonces, skip_locked
 SELECT * FROM @.exchange(
-    :worker_id, :lease_ms, :done_seqs, :done_nonces, :done_results,
+    :worker_id, :lease_ms,
+    -- Completed jobs that only need deleting.
+    :done_seqs, :done_nonces, :done_results,
+    -- All other outcomes, such as retries.
     :settlement_numbers, :errors, :history_entries, :results, :groups, :headers, :bodies,
+    -- Jobs to push, which run the `failed` callbacks of dead jobs.
     :hook_numbers, :hook_strings,
+    -- The queues to fetch from, and where to resume their scans (../../scan_start.c).
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq,
-    :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
-    :running_seqs, :running_nonces, :skip_locked);
+    -- How much to reserve. A rescued job is one that was taken back from a dead worker.
+    :max_jobs, :max_rescued, :max_bytes, :nonce,
+    -- The time up to which delayed jobs have been made ready.
+    :due_mark,
+    -- The subscription to notifications of new jobs, whether to end it, and those received.
+    :listener_key, :deregister, :wakeups,
+    -- The started jobs, which count as crashed if the worker dies.
+    :running_seqs, :running_nonces,
+    -- Fail instead of waiting for a finished job that another transaction has locked.
+    :skip_locked);
 
 -- name: attachments
 -- Writes and reads the named values that are stored with a job, such as intermediate results.
@@ -89,10 +92,11 @@ SELECT @.has_ended(:id);
 
 -- name: maintain
 -- Makes due jobs ready, takes back (rescues) the jobs of dead workers, and purges expired jobs. A
--- crash is recorded in a job's history as entry_head, the worker's id and entry_tail. A job that is
--- rescued max_stalls times in a row before it starts also counts as crashed.
--- params: max_jobs, max_stalls, may_rescue, entry_head, entry_tail, due_mark
-SELECT * FROM @.maintain(:max_jobs, :max_stalls, :may_rescue, :entry_head, :entry_tail, :due_mark);
+-- crash is recorded in a job's history as the worker's id between a prefix and a suffix. A job that
+-- is rescued max_stalls times in a row before it starts also counts as crashed.
+-- params: max_jobs, max_stalls, may_rescue, history_prefix, history_suffix, due_mark
+SELECT * FROM @.maintain(
+    :max_jobs, :max_stalls, :may_rescue, :history_prefix, :history_suffix, :due_mark);
 
 -- name: rescue_ownerless_jobs
 -- Takes back the jobs of workers whose record was deleted manually.

@@ -1,0 +1,57 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finds and lists jobs for the commands and the dashboard.
+--
+-- A listing has two steps, which are stored functions in ../functions/. The first finds the sort
+-- keys of a page. job_info() then reads those jobs. A sort key has three parts: the rank (the
+-- encoded priority), a time, and seq (the job's primary key).
+--
+--   :after_*      the sort key of the previous page's last job
+--   :keys_only    leave out the payloads and other details
+--   :omits_large  leave out only large payloads and results
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
+
+-- name: find_job
+-- params: id, queue, omits_large
+SELECT * FROM @.job_info(
+    seqs => ARRAY[@.find_seq(:id, :queue)],
+    ranks => NULL,
+    times => NULL,
+    keys_only => false,
+    omits_large => :omits_large,
+    now_ms => @.now_ms());
+
+-- name: list_jobs
+-- Returns a page of the jobs in :state.
+-- params: state, queue, limit, after_rank, after_time, after_seq, reason, min_age, keys_only
+-- params: omits_large
+SELECT info.*
+FROM @.now_ms() now_ms,
+    LATERAL (
+        SELECT
+            pg_catalog.array_agg(key_seq) AS seqs,
+            pg_catalog.array_agg(key_rank) AS ranks,
+            pg_catalog.array_agg(key_time) AS times
+        FROM @.list_jobs(
+            :state, :queue, :limit, :after_rank, :after_time, :after_seq, :reason, :min_age, now_ms)
+    ) page,
+    @.job_info(page.seqs, page.ranks, page.times, :keys_only, :omits_large, now_ms) info
+ORDER BY key_rank, key_time, key_seq;
+
+-- name: list_blocked
+-- Returns a page of the jobs that wait for a limit, sorted by their group (such as a customer).
+-- :after_place is the rank within the group.
+-- params: queue, limit, after_place, after_time, after_seq, after_group, group, keys_only
+-- params: omits_large
+SELECT info.*
+FROM (
+        SELECT
+            pg_catalog.array_agg(key_seq) AS seqs,
+            pg_catalog.array_agg(key_rank) AS ranks,
+            pg_catalog.array_agg(key_time) AS times
+        FROM @.list_blocked(
+            :queue, :limit, :after_place, :after_time, :after_seq, :after_group, :group)
+    ) page,
+    @.job_info(page.seqs, page.ranks, page.times, :keys_only, :omits_large, @.now_ms()) info
+ORDER BY group_name, key_rank, key_time, key_seq;
