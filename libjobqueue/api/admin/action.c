@@ -33,9 +33,9 @@
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
-static bool cancels_by_id(const jobq_action *action)
+static bool names_specific_state(const jobq_filter *filter)
 {
-    return action->kind == JOBQ_ACTION_CANCEL && action->ids;
+    return filter->state && strcmp(filter->state, "any") != 0;
 }
 
 /* Returns an error message unless the jobs are selected in exactly one way, by ids or by filter. */
@@ -44,15 +44,17 @@ static const char *find_selection_error(const jobq_action *action, const jobq_fi
     const bool has_filter =
         action->all || filter->queue || filter->reason || jobq__filter_tests_jobs(filter);
 
-    if (action->ids && action->id_count == 0)
-        return "ids: the list is empty; omit it to select by a filter";
-    if (cancels_by_id(action) && (filter->state || action->dry_run))
-        return "a cancellation by ids takes neither a state nor a dry run";
-    if (action->ids)
+    if (action->ids) {
+        if (action->id_count == 0)
+            return "ids: the list is empty; omit it to select by a filter";
+        if (action->kind == JOBQ_ACTION_CANCEL && (filter->state || action->dry_run))
+            return "a cancellation by ids takes neither a state nor a dry run";
         return has_filter ? "specify either ids or a filter, not both" : NULL;
-    if (action->step)
+    }
+
+    if (action->step) /* with ids, jobq_queue_retry_from_step checks the rest of this rule */
         return "step needs the id of one job, and excludes fresh";
-    if (has_filter || (filter->state && strcmp(filter->state, "any") != 0))
+    if (has_filter || names_specific_state(filter))
         return NULL;
     return "specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or "
            "the option \"all\"";
@@ -95,6 +97,9 @@ static unsigned default_states(const jobq_action *action)
         return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_RESERVED : 0);
     if (action->kind == JOBQ_ACTION_MOVE)
         return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_DEAD : 0);
+
+    /* Retries and deletions are mainly for dead jobs. By id, a retry can also run a delayed job at
+     * once, and a deletion can also remove a done job. */
     if (!action->ids || action->fresh || action->step)
         return JOBQ__ONLY_DEAD;
     if (action->kind == JOBQ_ACTION_RETRY)
@@ -102,7 +107,7 @@ static unsigned default_states(const jobq_action *action)
     return JOBQ__ONLY_DEAD | JOBQ__ONLY_DONE;
 }
 
-/* Applies the rules by which an action selects other jobs than a listing with the same filter. */
+/* An action normally selects the jobs that a listing would show. These are the exceptions. */
 static void adjust_selection(const jobq_action *action, jobq__selection *selection)
 {
     const jobq_filter *filter = &selection->filter;
@@ -168,10 +173,11 @@ static int cancel_ids(jobq_queue *queue, jobq_action *action)
 static int retry_or_delete_ids(jobq_queue *queue, jobq_action *action, unsigned states)
 {
     const unsigned flags = jobq__retry_flags(action);
+    const unsigned deletable_states = states & ~(unsigned)JOBQ__ONLY_RESERVED;
     int64_t count;
 
     if (action->kind == JOBQ_ACTION_DELETE)
-        count = jobq__delete_ids(queue, action, states & ~(unsigned)JOBQ__ONLY_RESERVED);
+        count = jobq__delete_ids(queue, action, deletable_states);
     else if (action->step)
         count = jobq_queue_retry_from_step(queue, action->ids, action->id_count, action->step,
                                            flags, action->results);
@@ -216,7 +222,7 @@ static int apply_to_matches(jobq__action_run *run)
     jobq_action *action = run->action;
     int rc;
 
-    /* A call that continues an earlier one keeps that call's cutoff. */
+    /* An action with a time limit can take several calls, which all use the first one's cutoff. */
     if (action->until_ms == 0) {
         rc = set_cutoff_time(run->queue, run->selection.filter.queue, action);
         if (rc < 0)

@@ -19,6 +19,9 @@
 #include "util/hash.h"
 #include "util/str.h"
 
+/* A cursor comes from the caller. This bound leaves room to add up its numbers without overflow. */
+static const int64_t max_cursor_number = INT64_MAX / 8;
+
 static int64_t remaining_ms(const jobq__action_run *run)
 {
     return run->action->budget_ms - (jobq__clock_mono_ms() - run->started_ms);
@@ -94,6 +97,8 @@ int jobq__action_result(const jobq_action *action)
                            (long long)action->skipped, action->skip_reason);
 }
 
+/* Calls `visit` for the selected jobs after `cursor`, and advances that. If `has_budget` is false,
+ * this scan ignores the action's time limit. */
 int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, bool has_budget,
                       char cursor[JOBQ_SCAN_CURSOR_SIZE],
                       int (*visit)(void *context, const jobq_info *job), void *context)
@@ -116,9 +121,8 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
         const int64_t affected_before = run->action->affected;
 
         rc = visit(context, job);
-        /* The scan checks the budget after each page of jobs. Changing a job takes time, so check
-         * it after each change too. Without changes, finishing the page is cheaper than reading it
-         * again in the next call. */
+        /* By itself, the scan checks the budget only between pages of jobs, because the next call
+         * must read an unfinished page again. Changing a job is slow, so check after that too. */
         if (run->action->affected != affected_before)
             jobq__scan_check_budget(scan);
     }
@@ -153,9 +157,9 @@ int jobq__action_restore_cursor(const jobq__action_run *run, int64_t *const *num
     for (size_t i = 0; text && i < count; i++) {
         const size_t n = strcspn(text, ".");
 
-        /* The bound keeps sums of the numbers from overflowing. */
-        if (!text[n] || !jobq__str_int(text, n, numbers[i]) || *numbers[i] < 0 ||
-            *numbers[i] > INT64_MAX / 8)
+        if (text[n] != '.' || !jobq__str_int(text, n, numbers[i]))
+            return jobq__error_invalid_cursor();
+        if (*numbers[i] < 0 || *numbers[i] > max_cursor_number)
             return jobq__error_invalid_cursor();
         text += n + 1;
     }

@@ -20,14 +20,16 @@ typedef struct {
     jobq_queue *queue;
     jobq_action *action;       /* the caller's request, which also receives the results */
     jobq__selection selection; /* the parsed filter */
-    bool is_erasure; /* the action deletes one person's jobs and all derived data (erase.c) */
-    /* An erasure can delete a dead job's `failed` callback (its hook) before that has run. These
-     * are the ids of such jobs. Their framework must still be told to clean up, such as to release
-     * locks. */
-    jobq__id_set jobs_with_erased_hook;
-    int64_t started_ms;                                /* on the monotonic clock */
-    uint64_t skip_cause_hashes[JOBQ__MAX_SKIP_CAUSES]; /* of the messages in action->skip_reason */
+    int64_t started_ms;        /* on the monotonic clock */
+
+    /* One hash for each message in action->skip_reason, to avoid repeating it. */
+    uint64_t skip_cause_hashes[JOBQ__MAX_SKIP_CAUSES];
     size_t skip_cause_count;
+
+    bool is_erasure; /* the action deletes one person's jobs and all derived data (erase.c) */
+    /* The dead jobs whose `failed` callback ("hook") the erasure has deleted before it could run.
+     * Their framework must still be told to clean up, for example to release their locks. */
+    jobq__id_set jobs_with_erased_hook;
 } jobq__action_run;
 
 /* ---- counting changed and skipped jobs ------------------------------------------------------- */

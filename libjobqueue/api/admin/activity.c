@@ -12,14 +12,15 @@
 
 #include "util/error.h"
 
-enum { ENTRIES_MAX = 200000 }; /* per read, to limit the memory; the oldest entries are left out */
+/* Limits the memory of a read, by leaving out the oldest entries. An entry weighs 1, or more if it
+ * has much data. */
+enum { MAX_TOTAL_WEIGHT = 200000 };
 
-/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`.
- * `weight` is the query's limit, towards which an entry usually counts as 1. */
+/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`. */
 jobq_activity_range jobq__activity_since(uint8_t kind, int64_t from_ms, jobq_batch *memory)
 {
     return (jobq_activity_range){
-        .kind = kind, .from_ms = from_ms, .weight = ENTRIES_MAX, .out = memory};
+        .kind = kind, .from_ms = from_ms, .weight = MAX_TOTAL_WEIGHT, .out = memory};
 }
 
 /* Fills the linked list range->entries, newest first. */
@@ -32,6 +33,7 @@ int jobq__activity_read(jobq_queue *queue, const char *queue_name, jobq_activity
                   : jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, range));
 }
 
+/* Validates a report's argument, whose name is `what`. */
 int jobq__check_from_1_to(const char *what, int64_t value, int64_t max)
 {
     jobq__error_clear();
@@ -72,9 +74,11 @@ const jobq_activity **jobq__activity_by_series(const jobq_activity_range *range,
 
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
         count++;
-    sorted = jobq_batch_alloc(range->out, (count + 1) * sizeof(jobq_activity *));
+    sorted = jobq_batch_alloc(range->out, count * sizeof(jobq_activity *));
     if (!sorted)
         return NULL;
+
+    /* The list is newest first, and the array is to be oldest first. */
     position = count;
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
         sorted[--position] = entry;

@@ -11,6 +11,8 @@
  * - its whole queue.
  *
  * The jobs of one group that have the same selectors wait in one line, a "lane".
+ *
+ * The last function makes a queue's statistics show that its blocked jobs lack a worker.
  */
 #include "api/admin/blocked.h"
 
@@ -92,30 +94,30 @@ static bool waits_for_earlier_jobs_limit(jobq__queue_lanes *selector_limits, con
 
 /* Sets the job's `blocked_by`. The first cause found wins, so pauses and the more specific limits
  * are checked first. */
-static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group,
-                    jobq_info *info)
+static void explain_job(jobq__txn *txn, jobq__queue_state *queue_state, jobq__group_state *group,
+                        jobq_info *info)
 {
     const jobq_record *job = info->record;
     const jobq_slice selectors =
-        jobq__selectors_for_job(txn, &queue->rules, job->name, job->header, job->body);
+        jobq__selectors_for_job(txn, &queue_state->rules, job->name, job->header, job->body);
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, lane_suffix_of(job));
-    jobq__queue_lanes *selector_limits = &queue->lanes; /* the rule and usage of each selector */
+    jobq__queue_lanes *selector_limits = &queue_state->lanes; /* each selector's rule and usage */
 
     explain_pause(info, selector_limits, group, selectors, txn->now_ms);
     explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
     explain_selectors(info, selector_limits, selectors);
     if (!info->blocked_by && waits_for_earlier_jobs_limit(selector_limits, lane))
         info->blocked_by = "ordered_held";
-    explain_limit(info, queue->usage, (cause_names){"queue_concurrency", "queue_rate"});
+    explain_limit(info, queue_state->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
         info->blocked_by = "turn"; /* it waits only for a free worker and the jobs ahead of it */
 }
 
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count)
 {
-    jobq__queue_state state;
+    jobq__queue_state queue_state;
     jobq__group_state group = {0};
-    jobq__txn txn;
+    jobq__txn txn; /* only reads and caches the limits, and is never committed */
     int rc;
 
     /* Skip to the first blocked job. If there is none, the store need not be read. */
@@ -130,16 +132,16 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     for (size_t i = 0; i < count; i++)
         if (infos[i]->record->state == JOBQ_BLOCKED)
             jobq__group_state_prefetch(&txn, group_name_of(infos[i]->record));
-    jobq__queue_state_load(&txn, &state);
+    jobq__queue_state_load(&txn, &queue_state);
 
     for (size_t i = 0; i < count; i++) {
-        const jobq_slice name = group_name_of(infos[i]->record);
+        const jobq_slice group_name = group_name_of(infos[i]->record);
 
         if (infos[i]->record->state != JOBQ_BLOCKED)
             continue;
-        if (i == 0 || !jobq__slice_equal(name, group.name))
-            group = jobq__group_state_load(&txn, &state, name);
-        explain(&txn, &state, &group, infos[i]);
+        if (i == 0 || !jobq__slice_equal(group_name, group.name))
+            group = jobq__group_state_load(&txn, &queue_state, group_name);
+        explain_job(&txn, &queue_state, &group, infos[i]);
     }
     rc = txn.error;
     jobq__txn_free(&txn);
@@ -150,8 +152,8 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
  * Only workers make blocked jobs ready, so such a queue could have 1000 blocked jobs and still
  * report an age of 0. The age is therefore raised to the waiting time of a blocked job.
  *
- * The first job of the listing is used, although another group may have an older one. Its age also
- * keeps growing, which is enough to trigger an alert. */
+ * Only one blocked job is read, which may not be the oldest. That is enough to trigger an alert,
+ * because its age keeps growing too. */
 int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
                            int64_t *age_ms)
 {
@@ -164,10 +166,10 @@ int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts
     if (counts->blocked == 0)
         return 0;
     rc = jobq_queue_workers(queue, &workers);
-    if (rc == 0 && !jobq__is_served(workers, name, counts->reserved > 0))
+    if (rc == 0 && !jobq__is_served(workers, name, /* has_reserved */ counts->reserved > 0))
         rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &list));
-    if (rc == 0 && batch.first && counts->now_ms - batch.first->available_at_ms > *age_ms)
-        *age_ms = counts->now_ms - batch.first->available_at_ms;
+    if (rc == 0 && batch.first)
+        *age_ms = jobq__max(*age_ms, counts->now_ms - batch.first->available_at_ms);
     jobq_workers_free(workers);
     jobq__batch_free(&batch);
     return rc;

@@ -29,7 +29,7 @@ static const char *const field_names[FIELDS] = {"state", "queue", "name",   "arg
 typedef struct count_entry {
     struct count_entry *next; /* in its bucket */
     field field;
-    jobq_breakdown_value counts;
+    jobq_breakdown_value row; /* the value, with its numbers of jobs and bytes */
 } count_entry;
 
 typedef struct {
@@ -53,8 +53,9 @@ static count_entry *add_entry(count_table *table, count_entry **bucket, field wh
         table->is_out_of_memory = true;
         return NULL;
     }
-    *added =
-        (count_entry){*bucket, which, {.field = field_names[which], .value = copy, .text = copy}};
+    *added = (count_entry){.next = *bucket,
+                           .field = which,
+                           .row = {.field = field_names[which], .value = copy, .text = copy}};
     *bucket = added;
     table->entry_count++;
     return added;
@@ -70,15 +71,14 @@ static count_entry *count_value(count_table *table, field which, jobq_slice valu
         return NULL;
     bucket = &table->buckets[jobq__hash32(value.p, value.n) % BUCKETS];
     for (entry = *bucket; entry; entry = entry->next)
-        if (entry->field == which &&
-            jobq__slice_equal(jobq__slice_text(entry->counts.value), value))
+        if (entry->field == which && jobq__slice_equal(jobq__slice_text(entry->row.value), value))
             break;
     if (!entry)
         entry = add_entry(table, bucket, which, value);
     if (!entry)
         return NULL;
-    entry->counts.jobs++;
-    entry->counts.bytes += table->job_bytes;
+    entry->row.jobs++;
+    entry->row.bytes += table->job_bytes;
     return entry;
 }
 
@@ -91,13 +91,13 @@ static count_entry *count_text(count_table *table, field which, const char *valu
  * that a filter does not accept: empty and overlong ones. */
 static int count_argument(void *table, jobq_slice name, jobq_slice value)
 {
-    char selector[2 * (JOBQ__ARGUMENT_MAX_BYTES + 1)];
+    char pair[2 * JOBQ__ARGUMENT_MAX_BYTES + sizeof("=")];
 
     if (name.n == 0 || value.n == 0 || value.n > JOBQ__ARGUMENT_MAX_BYTES)
         return 0;
-    jobq__format(selector, sizeof(selector), "%.*s=%.*s", (int)name.n, (const char *)name.p,
-                 (int)value.n, (const char *)value.p);
-    count_text(table, ARG, selector);
+    jobq__format(pair, sizeof(pair), "%.*s=%.*s", (int)name.n, (const char *)name.p, (int)value.n,
+                 (const char *)value.p);
+    count_text(table, ARG, pair);
     return 0;
 }
 
@@ -114,7 +114,7 @@ static void count_error(count_table *table, const jobq_info *job, bool hides_mes
         return;
     jobq_info_failure_key(job, key);
     entry = count_text(table, ERROR, key);
-    if (!entry || entry->counts.jobs > 1)
+    if (!entry || entry->row.jobs > 1)
         return;
 
     jobq__buf_adds(&text, class_name ? class_name : "");
@@ -124,8 +124,8 @@ static void count_error(count_table *table, const jobq_info *job, bool hides_mes
                       jobq__utf8_truncate(message, strlen(message), MAX_MESSAGE_BYTES));
     }
     jobq__buf_addf(&text, " (%s)", jobq_display_name(job->record->name.p));
-    entry->counts.text = text.failed ? NULL : jobq__arena_copy(&table->arena, text.p, text.n);
-    table->is_out_of_memory |= !entry->counts.text;
+    entry->row.text = text.failed ? NULL : jobq__arena_copy(&table->arena, text.p, text.n);
+    table->is_out_of_memory |= !entry->row.text;
     jobq__buf_free(&text);
 }
 
@@ -165,9 +165,9 @@ static int compare_entries(const void *left, const void *right)
 
     if (a->field != b->field)
         return a->field < b->field ? -1 : 1;
-    if (a->counts.jobs != b->counts.jobs)
-        return a->counts.jobs > b->counts.jobs ? -1 : 1;
-    return strcmp(a->counts.value, b->counts.value);
+    if (a->row.jobs != b->row.jobs)
+        return a->row.jobs > b->row.jobs ? -1 : 1;
+    return strcmp(a->row.value, b->row.value);
 }
 
 /* Returns the job name whose payloads take the most space, or NULL. It is always shown, because a
@@ -177,8 +177,7 @@ static const count_entry *find_name_with_most_bytes(const count_entry *const *en
     const count_entry *largest = NULL;
 
     for (size_t i = 0; i < count; i++)
-        if (entries[i]->field == NAME &&
-            (!largest || entries[i]->counts.bytes > largest->counts.bytes))
+        if (entries[i]->field == NAME && (!largest || entries[i]->row.bytes > largest->row.bytes))
             largest = entries[i];
     return largest;
 }
@@ -188,9 +187,9 @@ static const count_entry *find_name_with_most_bytes(const count_entry *const *en
 static bool select_values(count_table *table, size_t max_values)
 {
     const count_entry **entries =
-        jobq__arena_alloc(&table->arena, (table->entry_count + 1) * sizeof(count_entry *));
+        jobq__arena_alloc(&table->arena, table->entry_count * sizeof(count_entry *));
     jobq_breakdown_value *values = NULL;
-    size_t count = 0, ranks[FIELDS] = {0};
+    size_t count = 0, values_seen[FIELDS] = {0};
     const count_entry *largest;
 
     if (!entries)
@@ -199,16 +198,19 @@ static bool select_values(count_table *table, size_t max_values)
         for (const count_entry *entry = table->buckets[i]; entry; entry = entry->next)
             entries[count++] = entry;
     qsort(entries, count, sizeof(count_entry *), compare_entries);
+
     largest = find_name_with_most_bytes(entries, count);
     for (size_t i = 0; i < count; i++) {
         const count_entry *entry = entries[i];
+        const bool is_always_shown = entry->field == STATE || entry == largest;
 
-        if (++ranks[entry->field] > max_values && entry->field != STATE && entry != largest)
+        values_seen[entry->field]++;
+        if (values_seen[entry->field] > max_values && !is_always_shown)
             continue;
         values = jobq__arena_grow(&table->arena, values, table->result.count, sizeof(*values));
         if (!values)
             return false;
-        values[table->result.count++] = entry->counts;
+        values[table->result.count++] = entry->row;
     }
     table->result.values = values;
     return true;
@@ -219,13 +221,18 @@ jobq_breakdown *jobq_scan_breakdown(jobq_scan *scan, const jobq_breakdown_option
     count_table *table = jobq__zalloc(sizeof(*table));
     const jobq_info *job;
 
+    if (!table) {
+        jobq__error_nomem();
+        return NULL;
+    }
+
     /* The limit is tested after fetching a job on purpose. A later scan resumes at the job that was
      * fetched last, so that job must not have been counted. */
-    while (table && (job = jobq_scan_next(scan)) != NULL && table->result.jobs < options->max_jobs)
+    while ((job = jobq_scan_next(scan)) != NULL && table->result.jobs < options->max_jobs)
         count_job(table, job, options->hide_payloads);
-    if (table && !table->is_out_of_memory && select_values(table, options->max_values))
+    if (!table->is_out_of_memory && select_values(table, options->max_values))
         return &table->result;
-    jobq_breakdown_free((jobq_breakdown *)table);
+    jobq_breakdown_free(&table->result);
     jobq__error_nomem();
     return NULL;
 }

@@ -3,9 +3,12 @@
  * Implements jobq_queue_clear, which deletes the waiting jobs of a queue. An interrupted call can
  * safely be repeated.
  *
- * The store first deletes most of them in bulk, page by page. An ordinary deletion by filter then
- * examines the rest one by one. It skips the jobs that have run steps (checkpointed parts of a
- * handler) which may still have to be compensated, unless the option `without_undo` is set.
+ * 1. The store deletes most jobs in bulk, page by page. It may leave jobs that another transaction
+ *    has locked, that a worker has prefetched, or that have stored data which must be examined.
+ * 2. An ordinary deletion by filter handles those one by one.
+ *
+ * Step 2 skips a job that may still have to run an "undo", such as the refund of a charge that it
+ * has made. The option `without_undo` deletes such jobs too.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -20,11 +23,11 @@
 
 enum { CLEAR_PAGE = 500 };
 
-/* Deletes the jobs that need no examination. Sets action->until_ms to the time at which it began,
- * so that delete_remaining spares the jobs that are pushed later. */
+/* Step 1. Sets action->until_ms to the time at which it began, so that step 2 spares the jobs that
+ * are pushed later. */
 static int delete_in_bulk(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
-    /* `keeps_attached` spares the jobs that have stored steps or signals. */
+    /* `keeps_attached` spares the jobs that have stored data, which may include undos. */
     jobq_clear_params page = {
         .queue = name, .limit = CLEAR_PAGE, .keeps_attached = !action->without_undo, .more = true};
     /* First enqueue the jobs that applications have pushed in their own database transactions. */
@@ -51,12 +54,11 @@ static int report_total(void *user_data, int64_t affected)
     return action->progress ? action->progress(action->user_data, action->affected + affected) : 0;
 }
 
-/* Deletes what the bulk deletion has left: jobs that were locked, jobs that a worker had
- * prefetched, and jobs with steps, which may still have to be compensated ("undone"). */
+/* Step 2. */
 static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
-    char text[JOBQ__QUEUE_SIZE];
-    const jobq_filter filter = {.size = sizeof(filter), .queue = text, .state = "waiting"};
+    char queue_name[JOBQ__QUEUE_SIZE];
+    const jobq_filter filter = {.size = sizeof(filter), .queue = queue_name, .state = "waiting"};
     jobq_action rest = {.kind = JOBQ_ACTION_DELETE,
                         .until_ms = action->until_ms,
                         .without_undo = action->without_undo,
@@ -64,7 +66,7 @@ static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *act
                         .user_data = action};
     int rc;
 
-    jobq__format(text, sizeof(text), "%.*s", (int)name.n, (const char *)name.p);
+    jobq__format(queue_name, sizeof(queue_name), "%.*s", (int)name.n, (const char *)name.p);
     rc = jobq_queue_apply(queue, &filter, &rest);
     action->affected += rest.affected;
     action->skipped = rest.skipped;
@@ -82,9 +84,11 @@ int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_ac
     rc = jobq__check_queue(name, n);
     rc = rc < 0 ? rc : delete_in_bulk(queue, queue_name, action);
     rc = rc < 0 ? rc : delete_remaining(queue, queue_name, action);
-    /* Also delete the queue's damaged internal timers and events, which workers have set aside. */
+
+    /* Workers set aside the queue's timers and events that they cannot decode. Delete those too. */
     if (rc == 0)
         rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, queue_name));
+
     /* Chains and batches must learn that their jobs are gone, even if the queue has no worker. So
      * process the resulting events here, with a timeout that grows with the number of jobs. */
     if (rc == 0 && action->affected > 0)

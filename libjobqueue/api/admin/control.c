@@ -107,17 +107,24 @@ static int fail_if_any_queue_paused(const jobq_pause *remaining)
                            count == 1 ? "" : ", and see \"jobqueue stats\" for the others");
 }
 
+/* "jobqueue copy" keeps its target store under the global pause until the copy is complete. */
+static int fail_if_unfinished_copy(jobq__store *store)
+{
+    int64_t copy_began_at_ms = 0;
+    const int rc = jobq__copy_read_marker(store, &copy_began_at_ms);
+
+    if (copy_began_at_ms == 0)
+        return rc;
+    return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
+                                        "run twice; run \"jobqueue copy\" again");
+}
+
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
     jobq_control control = {.action = JOBQ_CONTROL_RESUME,
                             .queue = jobq__slice(name, name ? n : 0)};
-    int64_t unfinished_copy_at_ms = 0;
-    int rc = name ? 0 : jobq__copy_read_marker(queue->store, &unfinished_copy_at_ms);
+    int rc = name ? 0 : fail_if_unfinished_copy(queue->store);
 
-    /* "jobqueue copy" keeps its target store under the global pause until the copy is complete. */
-    if (unfinished_copy_at_ms)
-        return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
-                                            "run twice; run \"jobqueue copy\" again");
     rc = rc ? rc : send_control(queue, &control);
     if (rc)
         return rc;
@@ -136,7 +143,7 @@ int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_s
         return rc;
 
     is_paused = jobq_queue_is_paused(queue, name, n, NULL);
-    if (is_paused <= 0)
+    if (is_paused <= 0) /* not paused, or an error */
         return is_paused;
     return jobq__error_set(JOBQ_EINCOMPLETE,
                            "the pause has ended, but the whole queue \"%.*s\" is still paused; "
@@ -201,8 +208,9 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
                             worker_name ? jobq__slice(worker_name, worker_n) : any);
 }
 
-/* Returns a snapshot of the store's two counters that restart requests increment, or {-1, -1} after
- * an error. A worker takes this mark when it starts, and ignores the requests made before it. */
+/* A worker takes this mark when it starts, and obeys only later restart requests. `generation`
+ * counts the restarts of all workers, and `control_version` changes with any pause, resume, restart
+ * or cancellation. Both are -1 after an error. */
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ};

@@ -33,6 +33,8 @@ static bool can_have_kv_records(jobq_slice queue)
     return !jobq__queue_is_internal(queue) || jobq__slice_equal(queue, JOBQ__INDEX_QUEUE);
 }
 
+/* ---- the marker ------------------------------------------------------------------------------ */
+
 /* Sets *at_ms_out to the time at which an unfinished copy to the store began, or to 0. */
 int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out)
 {
@@ -52,7 +54,7 @@ static void put_marker(jobq__txn *txn, void *unused)
 {
     (void)unused;
     jobq__encode_int(jobq__txn_encoder(txn), txn->now_ms);
-    jobq__txn_put(txn, jobq__slice(&marker_key, 1), jobq__txn_sealed(txn));
+    jobq__txn_put(txn, jobq__slice(&marker_key, 1), jobq__txn_sealed(txn)); /* the encoded time */
 }
 
 static void delete_marker(jobq__txn *txn, void *unused)
@@ -60,6 +62,8 @@ static void delete_marker(jobq__txn *txn, void *unused)
     (void)unused;
     jobq__txn_delete(txn, jobq__slice(&marker_key, 1));
 }
+
+/* ---- step 2: preparing the target ------------------------------------------------------------ */
 
 static int delete_jobs(jobq_batch *page, void *store)
 {
@@ -87,7 +91,8 @@ static int delete_kv_records(jobq__stored_queue queue, jobq_kv_range *page, void
     return jobq__store_kv_commit(queue.store, &commit);
 }
 
-static int delete_queue(jobq__stored_queue queue, void *unused)
+/* Deletes what an interrupted copy has written. The marker stays, because the walk omits it. */
+static int empty_queue(jobq__stored_queue queue, void *unused)
 {
     int rc =
         jobq__walk_jobs(queue, /* skipped_states */ 0, /* brief */ true, delete_jobs, queue.store);
@@ -110,15 +115,17 @@ static int pause_or_resume(jobq__store *store, jobq_control request)
     return rc;
 }
 
-/* Step 2. A pause that names no queue applies to all of them. */
+/* A pause that names no queue applies to all of them. */
 static int prepare_target(jobq__store *target, bool is_unfinished_copy)
 {
     int rc = pause_or_resume(target, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
 
     if (rc == 0 && is_unfinished_copy)
-        rc = jobq__walk_queues(target, delete_queue, NULL);
+        rc = jobq__walk_queues(target, empty_queue, NULL);
     return rc ? rc : jobq__txn_run(target, JOBQ__INDEX_QUEUE, put_marker, NULL);
 }
+
+/* ---- step 3: copying a queue ----------------------------------------------------------------- */
 
 static int copy_kv_records(jobq__stored_queue source, jobq_kv_range *page, void *target_store)
 {
@@ -140,7 +147,6 @@ static int copy_capacity(jobq__stored_queue source, jobq__stored_queue target)
     return jobq__store_capacity(target.store, &write);
 }
 
-/* Step 3. */
 static int copy_queue(jobq__stored_queue source, void *context)
 {
     jobq__job_copier *copier = context;
@@ -153,6 +159,8 @@ static int copy_queue(jobq__stored_queue source, void *context)
     rc = rc ? rc : jobq__copy_journal(source, target);
     return rc ? rc : copy_capacity(source, target);
 }
+
+/* ---- step 5: finishing ----------------------------------------------------------------------- */
 
 /* Sets *has_global_pause if one of the pauses applies to all queues. */
 static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_global_pause)
@@ -174,16 +182,16 @@ static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_globa
     return rc;
 }
 
-/* A push in an application's SQL transaction can be "deferred": it is only a journal entry until
- * the journal is processed. This function turns the copied entries into jobs. Redis does not look
- * for such entries before a new push, so the new job would otherwise overtake them. */
+/* On an SQL store, a push in an application's transaction can be "deferred": it is only a journal
+ * entry until the journal is processed. This function turns the copied entries into jobs. A target
+ * such as Redis does not expect deferred pushes, and would let newer jobs overtake them. */
 static void apply_deferred_pushes(jobq__store *target, const jobq_batch *queues)
 {
     for (const jobq_record *record = queues->first; record; record = record->next)
         jobq__coordinator_catch_up(target, record->queue, CATCH_UP_TIMEOUT_MS);
 }
 
-/* Step 5. The target stays paused if the source is paused as a whole. The marker must be gone
+/* The target stays paused if the source is paused as a whole. The marker must be gone
  * before any job can run, or else a repeated copy would bring that job back. */
 static int finish_target(jobq__store *source, jobq__store *target)
 {
@@ -200,6 +208,8 @@ static int finish_target(jobq__store *source, jobq__store *target)
         return rc;
     return pause_or_resume(target, (jobq_control){.action = JOBQ_CONTROL_RESUME});
 }
+
+/* ---- entry point ----------------------------------------------------------------------------- */
 
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
                void *user_data, jobq__contents *contents_out)

@@ -5,6 +5,9 @@
  * Before the copy, neither store may have workers, and the target must be empty or hold what an
  * interrupted copy has left. Afterwards both stores are counted again, which detects a process that
  * wrote to one of them meanwhile.
+ *
+ * jobq__contents counts the jobs by state, and everything else as `records`: key-value (kv) records
+ * such as limits and schedules, the journal of unprocessed job events, and `failed` callbacks.
  */
 #include "api/admin/copy_check.h"
 
@@ -75,13 +78,18 @@ static int refuse(const char *direction, const jobq__store *store, const char *c
                            cause);
 }
 
+static bool failed_for_lack_of_schema(jobq__store *store)
+{
+    return (jobq_error_last()->flags & JOBQ__SCHEMA) || jobq__store_file_is_missing(store);
+}
+
 int jobq__copy_check_source(jobq__store *source, int64_t *job_count_out)
 {
     jobq__contents contents = {0};
     int64_t unfinished_copy_at_ms = 0;
     int rc = jobq__copy_read_marker(source, &unfinished_copy_at_ms);
 
-    if (rc < 0 && (jobq_error_last()->flags & JOBQ__SCHEMA || jobq__store_file_is_missing(source)))
+    if (rc < 0 && failed_for_lack_of_schema(source))
         return refuse("from", source,
                       "there is no store of this version; check the DSN with \"jobqueue doctor\"");
     if (unfinished_copy_at_ms)
@@ -105,14 +113,14 @@ static int check_no_new_jobs_in_page(jobq_batch *page, void *context)
     const earlier_copy *earlier = context;
 
     for (const jobq_record *job = page->first; job; job = job->next) {
-        int rc;
+        int is_in_source;
 
         if (job->enqueued_at_ms < earlier->began_at_ms)
             continue;
-        rc = jobq__has_same_job(earlier->source, job);
-        if (rc < 0)
-            return rc;
-        if (rc == 0)
+        is_in_source = jobq__has_same_job(earlier->source, job);
+        if (is_in_source < 0)
+            return is_in_source;
+        if (!is_in_source)
             return jobq__error_set(JOBQ_EINVAL,
                                    "cannot copy to %s: job %.*s was pushed to it after an earlier "
                                    "copy began; move that job to the source with \"show --raw "
@@ -135,11 +143,12 @@ int jobq__copy_check_target(jobq__store *source, jobq__store *target, bool *is_u
     jobq__contents contents = {0};
     int rc = count_idle_store(target, &contents);
 
-    if (!(jobq__store_driver(target)->features & JOBQ_FEATURE_SHARED))
+    if (!(jobq__store_driver(target)->features & JOBQ_FEATURE_SHARED)) /* an in-memory store */
         return refuse("to", target, "it would be lost when this process ends");
     rc = rc ? rc : jobq__copy_read_marker(target, &earlier.began_at_ms);
     if (rc < 0)
         return rc;
+
     *is_unfinished_out = earlier.began_at_ms != 0;
     if (*is_unfinished_out)
         return jobq__walk_queues(target, check_no_new_jobs_in_queue, &earlier);

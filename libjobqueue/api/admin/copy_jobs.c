@@ -38,7 +38,8 @@ static copy_pass choose_pass(const jobq_record *job)
     return PASS_UNSORTED;
 }
 
-/* Fills copier->abandoned. The source has no live worker, so every lease in it has expired. */
+/* Fills copier->abandoned with the jobs that dead workers had reserved. The source has no live
+ * worker, so every lease in it belongs to a dead one. */
 static int list_abandoned_jobs(jobq__job_copier *copier)
 {
     jobq_batch leases = {0};
@@ -62,20 +63,28 @@ void jobq__job_copier_free(jobq__job_copier *copier)
     jobq__batch_free(&copier->abandoned);
 }
 
+static bool was_abandoned(const jobq__job_copier *copier, const jobq_record *job)
+{
+    if (job->fence == 0) /* it has never been delivered to a worker */
+        return false;
+    for (const jobq_record *other = copier->abandoned.first; other; other = other->next)
+        if (jobq__slice_equal(job->id, other->id))
+            return true;
+    return false;
+}
+
 /* Corrects the copy of a job that is listed as ready. The source also lists a job as ready if its
  * worker has died or its delay has ended, before any worker has updated the job accordingly. */
 static void adjust_ready_job(const jobq__job_copier *copier, jobq_record *job)
 {
     /* Count a crash if a dead worker had the job. The store does not say whether the job had
-     * started. Assume that it had, so that it cannot run more often than max_crashes allows. The
-     * search is skipped if the job's delivery count (`fence`) is 0. */
-    for (const jobq_record *other = copier->abandoned.first; other && job->fence;
-         other = other->next)
-        if (jobq__slice_equal(job->id, other->id)) {
-            job->was_rescued = true;
-            job->counters.crashes++;
-            job->counters.stalls = 0; /* consecutive deliveries lost before the job started */
-        }
+     * started. Assume that it had, so that it cannot run more often than max_crashes allows. */
+    if (was_abandoned(copier, job)) {
+        job->was_rescued = true; /* taken back from a dead worker */
+        job->counters.crashes++;
+        job->counters.stalls = 0; /* consecutive deliveries lost before the job started */
+    }
+
     /* A job of a group may run only after the group's limits have "admitted" it. If a job is listed
      * as ready without that flag, its delay has merely ended. It is copied as a delayed job, so
      * that the target checks the limits. */
@@ -106,18 +115,27 @@ static int load_attachments(const pass_state *pass, jobq_record *job, jobq_batch
     return rc;
 }
 
+static size_t data_size(const jobq_record *job)
+{
+    size_t bytes = job->body.n + job->stored_result.n;
+
+    for (size_t i = 0; i < job->attachment_count; i++)
+        bytes += job->attachments[i].value.n;
+    return bytes;
+}
+
 /* Writes the collected jobs to the target, and empties the list. */
-static int flush_jobs(jobq__job_copier *copier, jobq_restore *restore)
+static int flush_jobs(jobq__job_copier *copier, jobq_restore *unwritten)
 {
     int rc;
 
-    if (restore->job_count == 0)
+    if (unwritten->job_count == 0)
         return 0;
-    rc = jobq__store_restore(copier->target, restore);
-    if (!jobq__queue_is_internal(restore->queue))
-        copier->copied += (int64_t)restore->job_count;
+    rc = jobq__store_restore(copier->target, unwritten);
+    if (!jobq__queue_is_internal(unwritten->queue))
+        copier->copied += (int64_t)unwritten->job_count;
     copier->progress(copier->user_data, copier->copied, copier->total);
-    restore->job_count = 0;
+    unwritten->job_count = 0;
     return rc;
 }
 
@@ -126,8 +144,8 @@ static int copy_page(jobq_batch *page, void *context)
 {
     pass_state *pass = context;
     jobq__job_copier *copier = pass->copier;
-    jobq_record *jobs = jobq_batch_alloc(page, (page->count + 1) * sizeof(*jobs));
-    jobq_restore restore = {.queue = pass->queue, .jobs = jobs};
+    jobq_record *jobs = jobq_batch_alloc(page, page->count * sizeof(*jobs));
+    jobq_restore unwritten = {.queue = pass->queue, .jobs = jobs};
     size_t bytes = 0;
     int rc = 0;
 
@@ -147,17 +165,15 @@ static int copy_page(jobq_batch *page, void *context)
             return rc;
         if (job->state == JOBQ_READY)
             adjust_ready_job(copier, job);
-        jobs[restore.job_count++] = *job;
+        jobs[unwritten.job_count++] = *job;
 
-        bytes += job->body.n + job->stored_result.n;
-        for (size_t i = 0; i < job->attachment_count; i++)
-            bytes += job->attachments[i].value.n;
+        bytes += data_size(job);
         if (bytes >= JOBQ__WALK_PAGE_BYTES) {
-            rc = flush_jobs(copier, &restore);
+            rc = flush_jobs(copier, &unwritten);
             bytes = 0;
         }
     }
-    return rc < 0 ? rc : flush_jobs(copier, &restore);
+    return rc < 0 ? rc : flush_jobs(copier, &unwritten);
 }
 
 static bool needs_sorting(const jobq_record *job)
@@ -189,7 +205,7 @@ static int copy_sorted_jobs(jobq__stored_queue source, pass_state *pass)
 
 int jobq__job_copier_copy_queue(jobq__job_copier *copier, jobq__stored_queue source)
 {
-    /* The second pass skips the states whose jobs all belong to the first. */
+    /* PASS_SORTED covers all dead jobs, and all blocked ones, because those have a group. */
     const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
     pass_state sorted = {.copier = copier, .queue = source.name, .kind = PASS_SORTED};
     pass_state unsorted = {.copier = copier, .queue = source.name, .kind = PASS_UNSORTED};
@@ -198,7 +214,7 @@ int jobq__job_copier_copy_queue(jobq__job_copier *copier, jobq__stored_queue sou
 
     rc = rc ? rc : jobq__walk_jobs(source, skipped_states, /* brief */ false, copy_page, &unsorted);
     /* The store lists successors among the delayed jobs. */
-    if (rc == 0 && (sorted.saw_successor || unsorted.saw_successor))
+    if (rc == 0 && unsorted.saw_successor)
         rc = jobq__walk_state(source, JOBQ_DELAYED, /* brief */ false, copy_page, &successors);
     return rc;
 }

@@ -32,6 +32,7 @@ static int read_journal(jobq__stored_queue queue, jobq_batch *memory, jobq_kv_re
     }
 }
 
+/* Arrivals are left out, because a store may merge those of one group. */
 int jobq__count_journal(jobq__stored_queue queue, int64_t *total)
 {
     jobq_batch memory = {0};
@@ -50,13 +51,13 @@ int jobq__count_journal(jobq__stored_queue queue, int64_t *total)
  * The store allows both changes only under the queue's lock. Each read takes that lock with a new
  * non-zero token (`claim`). The commit with the same token deletes the entries that were read,
  * stores the status, and releases the lock. */
-static int reset_journal(jobq__stored_queue queue, int64_t wake_at_ms, uint8_t flags)
+static int empty_and_set_status(jobq__stored_queue queue, int64_t wake_at_ms, uint8_t flags)
 {
     jobq_batch batch = {0};
     jobq_kv_read read = {.queue = queue.name,
                          .claim = 1,
                          .claim_ms = LOCK_MS,
-                         .force = true,
+                         .force = true, /* take the lock even if it is held */
                          .max_entries = JOBQ__WALK_PAGE_ITEMS,
                          .max_arrivals = JOBQ__WALK_PAGE_ITEMS,
                          .max_bytes = JOBQ__WALK_PAGE_BYTES,
@@ -64,8 +65,9 @@ static int reset_journal(jobq__stored_queue queue, int64_t wake_at_ms, uint8_t f
     int rc;
 
     while ((rc = jobq__store_kv_read(queue.store, &read)) == 0) {
+        const bool was_empty = read.entry_count + read.arrival_count == 0;
         jobq_kv_commit commit = {.queue = queue.name,
-                                 .claim = read.claim++,
+                                 .claim = read.claim,
                                  .wake_at_ms = wake_at_ms,
                                  .flags = flags,
                                  .entries = read.entries,
@@ -74,9 +76,11 @@ static int reset_journal(jobq__stored_queue queue, int64_t wake_at_ms, uint8_t f
                                  .arrival_count = read.arrival_count};
 
         rc = jobq__store_kv_commit(queue.store, &commit);
-        /* A result other than 0 means that the lock was lost and nothing has changed. */
-        if (rc < 0 || (commit.result == 0 && read.entry_count + read.arrival_count == 0))
+        if (rc < 0)
             break;
+        if (was_empty && commit.result == 0) /* otherwise there may be more, or the lock was lost */
+            break;
+        read.claim++;
         jobq__batch_reset(&batch);
     }
     jobq__batch_free(&batch);
@@ -85,7 +89,7 @@ static int reset_journal(jobq__stored_queue queue, int64_t wake_at_ms, uint8_t f
 
 int jobq__empty_journal(jobq__stored_queue queue)
 {
-    return reset_journal(queue, /* wake_at_ms */ 0, /* flags */ 0);
+    return empty_and_set_status(queue, /* wake_at_ms */ 0, /* flags */ 0);
 }
 
 static int append_to_journal(jobq__stored_queue queue, const jobq_journal_entry *entries,
@@ -108,7 +112,7 @@ int jobq__copy_journal(jobq__stored_queue source, jobq__stored_queue target)
     jobq_kv_read journal = {0};
     int rc = read_journal(source, &memory, &journal);
 
-    rc = rc ? rc : reset_journal(target, journal.wake_at_ms, journal.flags);
+    rc = rc ? rc : empty_and_set_status(target, journal.wake_at_ms, journal.flags);
     rc = rc ? rc : append_to_journal(target, journal.entries, journal.entry_count);
     rc = rc ? rc : append_to_journal(target, journal.arrivals, journal.arrival_count);
     jobq__batch_free(&memory);

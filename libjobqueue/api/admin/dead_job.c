@@ -6,7 +6,7 @@
  * callback. An operator may retry or delete the dead job before the hook runs. The hook's body
  * therefore has a summary of the failure (jobq__dead_job), from which the job can be reconstructed.
  *
- * A jobq__page is the reference-counted memory behind a jobq_info.
+ * A jobq_info is the public view of a job. Its memory is a jobq__page, which is reference-counted.
  */
 #include "api/admin/dead_job.h"
 
@@ -19,15 +19,15 @@
 #include "util/error.h"
 
 /* Gives the record the state, reason and error with which the job died. */
-static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq__dead_job *dead_job)
+static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq__dead_job *summary)
 {
-    const jobq__job_error job_error = {.class_name = dead_job->class_name,
-                                       .message = dead_job->message};
+    const jobq__job_error job_error = {.class_name = summary->class_name,
+                                       .message = summary->message};
     jobq__buf buf = {0};
 
     record->state = JOBQ_DEAD;
-    record->reason = (uint8_t)dead_job->reason;
-    record->died_at_ms = dead_job->died_at_ms;
+    record->reason = (uint8_t)summary->reason;
+    record->died_at_ms = summary->died_at_ms;
     record->error = (jobq_slice){0};
     if (jobq__job_error_is_empty(&job_error))
         return 0;
@@ -40,14 +40,14 @@ static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq_
 
 /* Reconstructs the record of a deleted job from its failure hook. */
 static jobq_record *reconstruct_record(jobq__page *page, const jobq_record *hook,
-                                       const jobq__dead_job *dead_job)
+                                       const jobq__dead_job *summary)
 {
     jobq_record *record = jobq_batch_add(&page->batch);
     const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
 
     if (!record)
         return NULL;
-    record->id = dead_job->id;
+    record->id = summary->id;
     record->name = jobq_batch_copy(&page->batch, hook->name.p, hook->name.n);
     record->queue = jobq_batch_copy(&page->batch, queue.p, queue.n);
     record->version = hook->version;
@@ -55,35 +55,43 @@ static jobq_record *reconstruct_record(jobq__page *page, const jobq_record *hook
     return record->name.p && record->queue.p ? record : NULL;
 }
 
+/* Looks in the queue where the job died, and then in all queues, because it may have been moved. */
+static int find_job(jobq_queue *queue, jobq_slice queue_name, jobq_slice id, jobq_batch *out)
+{
+    int rc = jobq__store_find(queue->store, queue_name, id, out);
+
+    if (rc == JOBQ_ENOTFOUND)
+        rc = jobq__store_find(queue->store, jobq__slice(NULL, 0), id, out);
+    return jobq__count_if_failed(queue, rc);
+}
+
 /* Puts the record of the hook's job into `page`, in the state "dead". Sets *deleted if the store no
  * longer has that job. */
 static int load_dead_job(jobq_queue *queue, jobq__page *page, const jobq_record *hook,
                          bool *deleted)
 {
-    jobq__dead_job dead_job = {0};
+    jobq__dead_job summary = {0};
     jobq_record *record;
     int rc;
 
     *deleted = false;
-    if (!jobq__failure_hook_read(hook->body, &page->batch.arena, &dead_job))
+    if (!jobq__failure_hook_read(hook->body, &page->batch.arena, &summary))
         return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
-    rc = jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
-                          &page->batch);
-    if (rc == JOBQ_ENOTFOUND) /* it may have moved to another queue */
-        rc = jobq__store_find(queue->store, jobq__slice(NULL, 0), dead_job.id, &page->batch);
-    rc = jobq__count_if_failed(queue, rc);
-    record = rc == 0 ? page->batch.first : NULL;
+    rc = find_job(queue, jobq__failure_hook_source_queue(hook->queue), summary.id, &page->batch);
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
-
     jobq__error_clear();
+
+    record = rc == 0 ? page->batch.first : NULL;
     if (record && record->state == JOBQ_DEAD)
         return 0;
-    *deleted = !record;
-    if (!record)
-        record = reconstruct_record(page, hook, &dead_job);
-    return record ? restore_dead_state(page, record, &dead_job) : jobq__error_nomem();
+    if (record) /* an operator has retried it */
+        return restore_dead_state(page, record, &summary);
+
+    *deleted = true;
+    record = reconstruct_record(page, hook, &summary);
+    return record ? restore_dead_state(page, record, &summary) : jobq__error_nomem();
 }
 
 int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
@@ -114,7 +122,7 @@ typedef struct {
     bool deleted;
 } packed_job;
 
-/* Returns the record's i-th slice, or NULL after the last. */
+/* Returns the i-th of the record's byte strings and history entries, or NULL after the last. */
 static jobq_slice *slice_at(jobq_record *record, size_t i)
 {
     jobq_slice *const fields[] = {&record->id,     &record->queue,        &record->name,
@@ -152,7 +160,7 @@ static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *by
     const size_t history_size = record->history_count * sizeof(jobq_slice);
     jobq_slice *slice;
 
-    record->history = jobq_batch_alloc(batch, history_size + 1);
+    record->history = jobq_batch_alloc(batch, history_size);
     if (!record->history)
         return false;
     memcpy(record->history, bytes, history_size);
@@ -165,20 +173,29 @@ static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *by
     return true;
 }
 
+static jobq_info *unpack_into_page(jobq__page *page, const char *bytes)
+{
+    packed_job *job = jobq_batch_alloc(&page->batch, sizeof(*job));
+    jobq_info *info;
+
+    if (!job)
+        return NULL;
+    memcpy(job, bytes, sizeof(*job));
+    job->record.next = NULL;
+    if (!unpack_slices(&page->batch, &job->record, bytes + sizeof(*job)))
+        return NULL;
+
+    info = jobq__info_new(page, &job->record);
+    if (info)
+        info->deleted = job->deleted;
+    return info;
+}
+
 jobq_info *jobq__info_unpack(jobq_slice packed)
 {
     jobq__page *page = jobq__page_new();
-    packed_job *job = page ? jobq_batch_alloc(&page->batch, sizeof(*job)) : NULL;
-    jobq_info *info = NULL;
+    jobq_info *info = page ? unpack_into_page(page, packed.p) : NULL;
 
-    if (job) {
-        memcpy(job, packed.p, sizeof(*job));
-        job->record.next = NULL;
-    }
-    if (job && unpack_slices(&page->batch, &job->record, (const char *)packed.p + sizeof(*job)))
-        info = jobq__info_new(page, &job->record);
-    if (info)
-        info->deleted = job->deleted;
-    jobq__page_release(page);
+    jobq__page_release(page); /* `info` has its own reference */
     return info;
 }

@@ -4,12 +4,12 @@
  * call can safely be repeated. jobq__delete_ids takes these steps:
  *
  * 1. Set aside repeated ids, and those that name a flow (a chain, batch or graph).
- * 2. Delete the jobs that are not done (delete_checked.h).
- * 3. Look for the remaining ids among the done jobs (delete_done.h).
+ * 2. Delete the waiting and dead jobs (delete_checked.h).
+ * 3. Look for the remaining ids among the done jobs and in their history (delete_done.h).
  * 4. Delete the dead jobs of each flow, and collect the results in the caller's order.
  *
- * A job is kept if it has a pending undo, a compensation such as a refund. Its result is then
- * JOBQ_EINCOMPLETE.
+ * `states` is a bit mask of the job states that may be deleted. A job is kept if it has a pending
+ * undo, a compensation such as a refund. Its result is then JOBQ_EINCOMPLETE.
  */
 #include "api/admin/delete.h"
 
@@ -33,7 +33,7 @@ typedef struct {
     deletion_target *targets; /* in the caller's order */
     jobq_update_params jobs;  /* the ids and results of the IS_JOB targets, in the same order */
     jobq_batch memory;
-} deletion;
+} classified_ids;
 
 /* Orders by id. Equal ids keep the caller's order. */
 static int compare_targets(const void *left, const void *right)
@@ -47,7 +47,7 @@ static int compare_targets(const void *left, const void *right)
 
 static int mark_duplicates(deletion_target *targets, size_t count, jobq_batch *memory)
 {
-    deletion_target **sorted = jobq_batch_alloc(memory, (count + 1) * sizeof(deletion_target *));
+    deletion_target **sorted = jobq_batch_alloc(memory, count * sizeof(deletion_target *));
 
     if (!sorted)
         return jobq__error_nomem();
@@ -61,12 +61,12 @@ static int mark_duplicates(deletion_target *targets, size_t count, jobq_batch *m
 }
 
 /* Step 1. `out` must be zeroed. */
-static int classify_ids(const jobq_action *action, unsigned states, deletion *out)
+static int classify_ids(const jobq_action *action, unsigned states, classified_ids *out)
 {
     const size_t count = action->id_count;
-    deletion_target *targets = jobq_batch_alloc(&out->memory, (count + 1) * sizeof(*targets));
-    jobq_slice *job_ids = jobq_batch_alloc(&out->memory, (count + 1) * sizeof(*job_ids));
-    int *results = jobq_batch_alloc(&out->memory, (count + 1) * sizeof(*results));
+    deletion_target *targets = jobq_batch_alloc(&out->memory, count * sizeof(*targets));
+    jobq_slice *job_ids = jobq_batch_alloc(&out->memory, count * sizeof(*job_ids));
+    int *results = jobq_batch_alloc(&out->memory, count * sizeof(*results));
 
     if (!targets || !job_ids || !results)
         return jobq__error_nomem();
@@ -79,7 +79,10 @@ static int classify_ids(const jobq_action *action, unsigned states, deletion *ou
         return JOBQ_ENOMEM;
 
     out->targets = targets;
-    out->jobs = (jobq_update_params){JOBQ_UPDATE_DELETE, states, .ids = job_ids, .results = results,
+    out->jobs = (jobq_update_params){.action = JOBQ_UPDATE_DELETE,
+                                     .states = states,
+                                     .ids = job_ids,
+                                     .results = results,
                                      .dry_run = action->dry_run};
     for (size_t i = 0; i < count; i++)
         if (targets[i].kind == IS_JOB)
@@ -110,7 +113,8 @@ static int delete_members(void *context, jobq_update_params *page)
 static int64_t delete_flow(jobq_queue *queue, const jobq_action *action, unsigned states,
                            jobq_slice id, int *result_out)
 {
-    const jobq_update_params update = {JOBQ_UPDATE_DELETE, states, .dry_run = action->dry_run};
+    const jobq_update_params update = {
+        .action = JOBQ_UPDATE_DELETE, .states = states, .dry_run = action->dry_run};
     flow_deletion flow = {.store = queue->store, .without_undo = action->without_undo};
     const int64_t affected = jobq__flow_update(queue, id, update, delete_members, &flow);
 
@@ -121,10 +125,12 @@ static int64_t delete_flow(jobq_queue *queue, const jobq_action *action, unsigne
     return affected;
 }
 
-/* Finds a member with pending undos, by a dry run of the flow's deletion. */
+/* Finds a job with pending undos, by a dry run of the flow's deletion. Writes the flow's own id if
+ * there is none. */
 void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_out[JOBQ_ID_SIZE])
 {
-    const jobq_update_params update = {JOBQ_UPDATE_DELETE, JOBQ__ONLY_DEAD, .dry_run = true};
+    const jobq_update_params update = {
+        .action = JOBQ_UPDATE_DELETE, .states = JOBQ__ONLY_DEAD, .dry_run = true};
     flow_deletion search = {.store = queue->store};
 
     jobq__flow_update(queue, jobq__slice_text(flow), update, delete_members, &search);
@@ -133,20 +139,20 @@ void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_
 
 /* Step 4. Returns the number of affected jobs or an error code. */
 static int64_t delete_flows_and_collect_results(jobq_queue *queue, const jobq_action *action,
-                                                unsigned states, const deletion *bulk)
+                                                unsigned states, const classified_ids *classified)
 {
     size_t next_job = 0;
     int64_t total = 0;
 
     for (size_t i = 0; i < action->id_count; i++) {
         int64_t affected = 0;
-        int result = 0;
+        int result = 0; /* a repeated id succeeds, but is not counted */
 
-        if (bulk->targets[i].kind == IS_JOB) {
-            result = bulk->jobs.results[next_job++];
-            affected = result == 0;
-        } else if (bulk->targets[i].kind == IS_FLOW) {
-            affected = delete_flow(queue, action, states, bulk->targets[i].id, &result);
+        if (classified->targets[i].kind == IS_JOB) {
+            result = classified->jobs.results[next_job++];
+            affected = result == 0 ? 1 : 0;
+        } else if (classified->targets[i].kind == IS_FLOW) {
+            affected = delete_flow(queue, action, states, classified->targets[i].id, &result);
         }
         if (affected < 0)
             return affected;
@@ -160,34 +166,35 @@ static int64_t delete_flows_and_collect_results(jobq_queue *queue, const jobq_ac
 
 int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
-    deletion bulk = {0};
-    int rc = classify_ids(action, states & ~(unsigned)JOBQ__ONLY_DONE, &bulk);
+    classified_ids classified = {0};
+    int rc = classify_ids(action, states & ~(unsigned)JOBQ__ONLY_DONE, &classified);
     int64_t total;
 
     /* A job that was pushed in an application's database transaction may not be enqueued yet.
-     * Enqueue such jobs first, so that they can be found. */
+     * Enqueue such jobs first, so that they can be found. None of them can be dead. */
     if (rc == 0 && states != JOBQ__ONLY_DEAD)
         rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
-    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &bulk.jobs, action->without_undo);
+    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &classified.jobs, action->without_undo);
     if (rc == 0 && states & JOBQ__ONLY_DONE)
-        rc = jobq__delete_done(queue->store, &bulk.jobs);
+        rc = jobq__delete_done(queue->store, &classified.jobs);
     total = rc < 0 ? jobq__count_if_failed(queue, rc)
-                   : delete_flows_and_collect_results(queue, action, states, &bulk);
-    jobq__batch_free(&bulk.memory);
+                   : delete_flows_and_collect_results(queue, action, states, &classified);
+    jobq__batch_free(&classified.memory);
     return total;
 }
 
-/* For jobs that the caller has just read from the store. Step 2 also deletes the done ones. */
+/* A cheaper jobq__delete_ids, for jobs that the caller has just read from the store. It deletes
+ * done jobs together with the others, and does not search their history. */
 int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
-    deletion bulk = {0};
-    int rc = classify_ids(action, states, &bulk);
+    classified_ids classified = {0};
+    int rc = classify_ids(action, states, &classified);
     int64_t total;
 
-    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &bulk.jobs, action->without_undo);
+    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &classified.jobs, action->without_undo);
     total = rc < 0 ? jobq__count_if_failed(queue, rc)
-                   : delete_flows_and_collect_results(queue, action, states, &bulk);
-    jobq__batch_free(&bulk.memory);
+                   : delete_flows_and_collect_results(queue, action, states, &classified);
+    jobq__batch_free(&classified.memory);
     return total;
 }
 

@@ -6,7 +6,7 @@
  *    flow (a chain, batch or graph) or has stored data such as the results of its steps.
  * 2. The other jobs are read and checked one by one, and the second call deletes those that pass. A
  *    job is kept if it has a pending undo. For example, it has charged a card, and deleting the job
- *    would lose the refund that cancelling it would make.
+ *    would lose the refund that cancelling it would make. `without_undo` waives this check.
  */
 #include "api/admin/delete_checked.h"
 
@@ -24,16 +24,14 @@ enum { NOT_PLAIN = JOBQ_EPENDING }; /* the first call's result for a job that ne
 typedef struct {
     size_t count;
     jobq_slice *ids;
-    int64_t *fences; /* how often each job had been delivered when it was checked */
+    int64_t *fences; /* each job's delivery count at the time of its check */
     int *results;
     jobq_slice *queues_to_notify; /* set for a job that is in a flow or has child jobs */
     jobq_batch memory;
 } checked_jobs;
 
-static int allocate_arrays(checked_jobs *jobs, size_t max_count)
+static int allocate_arrays(checked_jobs *jobs, size_t n)
 {
-    const size_t n = max_count + 1; /* never 0 */
-
     jobs->ids = jobq_batch_alloc(&jobs->memory, n * sizeof(jobq_slice));
     jobs->fences = jobq_batch_alloc(&jobs->memory, n * sizeof(int64_t));
     jobs->results = jobq_batch_alloc(&jobs->memory, n * sizeof(int));
@@ -43,11 +41,11 @@ static int allocate_arrays(checked_jobs *jobs, size_t max_count)
                : jobq__error_nomem();
 }
 
-/* Cancels the i-th job's children, and notes its queue for notify_flows. This must precede the
- * deletion, which removes the links to the children. If a worker starts the job before it is
- * deleted, the job restarts its children. */
-static void prepare_related_jobs(jobq__store *store, checked_jobs *jobs, size_t i,
-                                 const jobq_record *record)
+/* Cancels the child jobs that the i-th job has started, and notes its queue for notify_flows. This
+ * must precede the deletion, which removes the links to the children. If the job escapes deletion
+ * because a worker has just fetched it, it starts its children again. */
+static void cancel_children_and_note_queue(jobq__store *store, checked_jobs *jobs, size_t i,
+                                           const jobq_record *record)
 {
     const jobq__cancelled_job job = jobq__cancelled_job_of(record);
     const bool had_children = jobq__withdraw_all_calls(store, &job, jobs->ids[i], /* hard */ false);
@@ -57,6 +55,11 @@ static void prepare_related_jobs(jobq__store *store, checked_jobs *jobs, size_t 
         jobs->queues_to_notify[i] = jobq_batch_copy(&jobs->memory, job.queue, strlen(job.queue));
 }
 
+static bool has_deletable_state(const jobq_record *job, unsigned requested_states)
+{
+    return job->state != JOBQ_RESERVED && (requested_states & JOBQ_STATE_BIT(job->state));
+}
+
 /* Reads the request's i-th job. If it may be deleted, this adds it to `passed` and cancels its
  * child jobs. Otherwise it sets the job's result. Returns 0 or an error code. */
 static int check_job(jobq__store *store, const jobq_update_params *request, size_t i,
@@ -64,13 +67,13 @@ static int check_job(jobq__store *store, const jobq_update_params *request, size
 {
     jobq_batch found = {0};
     jobq__undos undos = {0};
-    int rc = jobq__store_find(store, jobq__slice(NULL, 0), request->ids[i], &found);
+    int rc = jobq__store_find(store, /* any queue */ jobq__slice(NULL, 0), request->ids[i], &found);
     const jobq_record *job = rc == 0 ? found.first : NULL;
 
     if (job && job->state != JOBQ_DONE && !without_undo)
         rc = jobq__undos_read(store, job, &found, &undos);
-    if (rc == JOBQ_ENOTFOUND || !job || job->state == JOBQ_RESERVED ||
-        !(request->states & JOBQ_STATE_BIT(job->state))) {
+
+    if (rc == JOBQ_ENOTFOUND || !job || !has_deletable_state(job, request->states)) {
         request->results[i] = JOBQ_ENOTFOUND;
     } else if (undos.pending > 0) {
         request->results[i] = JOBQ_EINCOMPLETE;
@@ -78,7 +81,7 @@ static int check_job(jobq__store *store, const jobq_update_params *request, size
         passed->ids[passed->count] = request->ids[i];
         passed->fences[passed->count] = job->fence;
         if (!request->dry_run)
-            prepare_related_jobs(store, passed, passed->count, job);
+            cancel_children_and_note_queue(store, passed, passed->count, job);
         passed->count++;
     }
     jobq__batch_free(&found);
@@ -109,11 +112,12 @@ static int delete_passed(jobq__store *store, const jobq_update_params *request, 
     update.ids = passed->ids;
     update.results = passed->results;
     /* A job that has run since it was checked may have new undos. The store then sees another
-     * fence, and keeps the job. */
+     * fence, and keeps the job. Done jobs cannot run again. */
     if (!without_undo && request->states != JOBQ__ONLY_DONE)
         update.fences = passed->fences;
-
     rc = jobq__store_update_jobs(store, &update);
+
+    /* The jobs that still have the result NOT_PLAIN are those in `passed`, in the same order. */
     for (size_t i = 0, next = 0; i < request->count && rc == 0; i++)
         if (request->results[i] == NOT_PLAIN)
             request->results[i] = passed->results[next++];

@@ -16,7 +16,7 @@
 #include "util/error.h"
 
 typedef struct {
-    jobq_update_params update; /* has the ids to look for, and receives a result for each */
+    jobq_update_params update; /* the ids to delete, and a result for each (0 = found) */
     const jobq_slice **sorted; /* pointers into update.ids, for a binary search */
     jobq_batch memory;
 } done_deletion;
@@ -52,9 +52,12 @@ static int collect_not_found(const jobq_update_params *request, done_deletion *d
             count++;
         }
     qsort(deletion->sorted, count, sizeof(jobq_slice *), compare_id_pointers);
-    deletion->update =
-        (jobq_update_params){JOBQ_UPDATE_DELETE, JOBQ__ONLY_DONE,    .ids = ids,
-                             .count = count,     .results = results, .dry_run = request->dry_run};
+    deletion->update = (jobq_update_params){.action = JOBQ_UPDATE_DELETE,
+                                            .states = JOBQ__ONLY_DONE,
+                                            .ids = ids,
+                                            .count = count,
+                                            .results = results,
+                                            .dry_run = request->dry_run};
     return 0;
 }
 
@@ -66,10 +69,12 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     const jobq_slice *id = &summary->id;
     const jobq_slice **found = bsearch(&id, deletion->sorted, deletion->update.count,
                                        sizeof(jobq_slice *), compare_id_pointers);
+    size_t id_index;
 
     if (!found)
         return 0;
-    deletion->update.results[*found - deletion->update.ids] = 0;
+    id_index = (size_t)(*found - deletion->update.ids);
+    deletion->update.results[id_index] = 0;
     return !deletion->update.dry_run;
 }
 
@@ -132,9 +137,11 @@ static int delete_jobs_and_summaries(jobq__store *store, done_deletion *deletion
     summary_search search = {.queues = queues};
     int rc = 0;
 
-    search.is_likely = jobq_batch_alloc(&deletion->memory, (queues->count + 1) * sizeof(bool));
+    search.is_likely = jobq_batch_alloc(&deletion->memory, queues->count * sizeof(bool));
     if (!search.is_likely)
         return jobq__error_nomem();
+
+    /* This comes first, because it reads the jobs that are about to be deleted. */
     for (size_t i = 0; i < deletion->update.count && rc == 0 && !search.needs_all_queues; i++)
         rc = add_likely_queues(store, deletion->update.ids[i], &search);
 
@@ -153,6 +160,8 @@ int jobq__delete_done(jobq__store *store, const jobq_update_params *request)
     rc = collect_not_found(request, &deletion);
     rc = rc < 0 ? rc : jobq__store_queues(store, &queues);
     rc = rc < 0 ? rc : delete_jobs_and_summaries(store, &deletion, &queues);
+
+    /* The deletion has one result for each id that was missing, in the same order. */
     for (size_t i = 0, next = 0; i < request->count && rc == 0; i++)
         if (request->results[i] == JOBQ_ENOTFOUND)
             request->results[i] = deletion.update.results[next++];

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements "jobqueue doctor": checks of the connection, clock, schema, leases, workers, pauses,
- * schedules and flows. Each check reports "findings", which consist of a severity, a text and
- * advice. The checks here work on every store. Each driver adds its own, such as durability,
- * eviction and disk space.
+ * schedules and flows (chains, batches and graphs). Each check reports "findings", which consist of
+ * a severity, a text and advice. The checks here work on every store. Each driver adds its own,
+ * such as durability, eviction and disk space.
  *
  * A check that returns an int returns 0 even if it finds problems. An error code means that it
  * could not read the store, and ends the run.
@@ -40,17 +40,24 @@ enum {
 };
 
 typedef struct {
-    jobq_queue *queue;
-    void (*found)(void *user_data, const jobq_finding *finding);
+    /* From the caller: */
+    jobq_queue *queue; /* the connection to the store */
+    void (*on_finding)(void *user_data, const jobq_finding *finding);
     /* Optional. Provides a queue's cached statistics, or returns false if it has none. */
     bool (*get_stats)(void *user_data, const char *name, int64_t *values_out);
     void *user_data;
-    int problems, flow_findings;
+
+    /* Measured by check_connection: */
     int64_t slowest_us;     /* the longest round trip to the store */
     int64_t skew_ms;        /* how far the store's clock is ahead of this host's */
     int64_t uncertainty_ms; /* the possible error of skew_ms */
-    jobq_workers *workers;  /* the live workers; NULL if they could not be read */
-    jobq_limits *paused_queues;
+
+    /* Read once for several checks: */
+    jobq_workers *workers;      /* the live workers; NULL if they could not be read */
+    jobq_limits *paused_queues; /* a pause has the same type as a limit */
+
+    int problems;      /* the number of findings with that severity, which is the run's result */
+    int flow_findings; /* including those beyond MAX_FLOW_FINDINGS, which are not shown */
 } doctor_run;
 
 /* ---- reporting ------------------------------------------------------------------------------- */
@@ -67,7 +74,7 @@ static void report_finding(doctor_run *run, jobq_finding_severity severity, cons
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
     run->problems += severity == JOBQ_FINDING_PROBLEM;
-    run->found(run->user_data, &finding);
+    run->on_finding(run->user_data, &finding);
 }
 
 /* Advice about a server or its log does not apply to a file-based store. */
@@ -78,31 +85,21 @@ static bool is_file_store(const doctor_run *run)
 
 static const char *advice_for(const doctor_run *run, const struct jobq_error *error)
 {
-    static const char check_file[] =
-        "make the file and its directory writable, check that the disk is not full or read-only, "
-        "and restore a corrupt file from a backup";
-    static const char check_dsn[] =
-        "check the DSN and the database, files and credentials that it refers to";
-    static const struct {
-        int code;
-        const char *text;
-    } advice_by_code[] = {
-        {JOBQ_ECONNECT,
-         "check that the store is running, that the DSN's host and port are correct, "
-         "and that no firewall blocks them"},
-        {JOBQ_ECONF, check_dsn},
-        {JOBQ_ETIMEOUT, "check the load on the store, or increase read_timeout"},
-        {JOBQ_EBUSY, "find the process that holds the lock, or increase read_timeout"}};
-
     if (error->flags & JOBQ__SCHEMA)
         return "upgrade an older store with `jobqueue migrate`, or update an older library";
-    if (error->flags & JOBQ__FATAL)
-        return check_dsn;
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(advice_by_code); i++)
-        if (advice_by_code[i].code == error->code &&
-            !(is_file_store(run) && error->code == JOBQ_ECONNECT))
-            return advice_by_code[i].text;
-    return is_file_store(run) ? check_file : "check the server's log";
+    if ((error->flags & JOBQ__FATAL) || error->code == JOBQ_ECONF)
+        return "check the DSN and the database, files and credentials that it refers to";
+    if (error->code == JOBQ_ETIMEOUT)
+        return "check the load on the store, or increase read_timeout";
+    if (error->code == JOBQ_EBUSY)
+        return "find the process that holds the lock, or increase read_timeout";
+    if (is_file_store(run))
+        return "make the file and its directory writable, check that the disk is not full or "
+               "read-only, and restore a corrupt file from a backup";
+    if (error->code == JOBQ_ECONNECT)
+        return "check that the store is running, that the DSN's host and port are correct, "
+               "and that no firewall blocks them";
+    return "check the server's log";
 }
 
 /* Reports the last error as a finding, preserves it and returns `rc`. */
@@ -122,21 +119,24 @@ static int report_error(doctor_run *run, const char *check, int rc)
 /* Measures latency and clock skew. The fastest round trip gives the tightest bound on the skew. */
 static int measure_round_trips(doctor_run *run)
 {
-    int64_t best_us = INT64_MAX, started, elapsed_us, wall, now;
-    int rc;
+    int64_t fastest_us = INT64_MAX;
 
     for (int i = 0; i < PING_COUNT; i++) {
-        wall = jobq__clock_wall_ms();
-        started = jobq__clock_mono_us();
-        rc = jobq__store_now(run->queue->store, &now);
+        const int64_t host_time_ms = jobq__clock_wall_ms();
+        const int64_t started_us = jobq__clock_mono_us();
+        int64_t store_time_ms, elapsed_us;
+        const int rc = jobq__store_now(run->queue->store, &store_time_ms);
+
         if (rc < 0)
             return rc;
-        elapsed_us = jobq__clock_mono_us() - started;
+        elapsed_us = jobq__clock_mono_us() - started_us;
         run->slowest_us = elapsed_us > run->slowest_us ? elapsed_us : run->slowest_us;
-        if (elapsed_us < best_us) {
-            best_us = elapsed_us;
-            run->uncertainty_ms = elapsed_us / 2000 + 1; /* half the round trip, rounded up */
-            run->skew_ms = now - wall - elapsed_us / 2000;
+        if (elapsed_us < fastest_us) {
+            const int64_t one_way_ms = elapsed_us / 1000 / 2;
+
+            fastest_us = elapsed_us;
+            run->uncertainty_ms = one_way_ms + 1; /* rounded up */
+            run->skew_ms = store_time_ms - (host_time_ms + one_way_ms);
         }
     }
     return 0;
@@ -297,7 +297,7 @@ static int check_worker_pauses(doctor_run *run)
     return 0;
 }
 
-/* ---- workers --------------------------------------------------------------------------------- */
+/* ---- each queue and its workers -------------------------------------------------------------- */
 
 static bool contains(const char *const *list, const char *wanted)
 {
@@ -319,9 +319,8 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
     return false;
 }
 
-/* Reports jobs that were postponed ("snoozed") for lack of a handler and that no live worker can
- * run. They are delayed by at most a minute, so only the first page of delayed jobs is
- * inspected. */
+/* Reports jobs that no live worker can run. A worker postpones ("snoozes") a job for which it has
+ * no handler by at most a minute, so only the delayed jobs that are due first are inspected. */
 static int check_handlers(doctor_run *run, const char *queue)
 {
     const jobq_info *first = NULL;
@@ -368,7 +367,7 @@ typedef struct {
 
 /* Reports each job name with a large payload once. The page comes without such payloads, and
  * `omitted_bytes` is their size. Returns 1 to stop the listing, or 0 for another page. It stops at
- * the first page with a large payload, because the store may still have to read them internally. */
+ * the first page with a large payload, because even measuring those can be slow for the store. */
 static int report_large_payloads(void *context, const jobq_batch *page)
 {
     payload_check *sample = context;
@@ -410,7 +409,7 @@ static int check_payloads(doctor_run *run, const char *queue, const int64_t *sta
     payload_check sample = {.run = run, .queue = queue};
     int rc = 0;
 
-    for (; list.state < JOBQ_STATES && rc >= 0; list.state++) {
+    for (list.state = 0; list.state < JOBQ_STATES && rc >= 0; list.state++) {
         sample.jobs = 0;
         if (counts[list.state] > 0)
             rc = jobq__list_each_page(run->queue->store, list, report_large_payloads, &sample);
@@ -425,13 +424,12 @@ static void check_capacity(doctor_run *run, const char *name, const int64_t *sta
     const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
 
     if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
-        report_finding(run, JOBQ_FINDING_NOTE, "capacity",
-                       "start more workers, delete dead jobs, or increase the limit "
-                       "with \"jobqueue capacity\"",
-                       "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64
-                       " dead), capacity %" PRId64,
-                       name, total, jobq__plural(total), total - stats[JOBQ_STAT_BACKLOG],
-                       stats[JOBQ_STAT_CAPACITY]);
+        report_finding(
+            run, JOBQ_FINDING_NOTE, "capacity",
+            "start more workers, delete dead jobs, or increase the limit "
+            "with \"jobqueue capacity\"",
+            "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
+            total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
 }
 
 /* Reports lost or stuck messages between queues. A flow (a chain, batch or graph) whose jobs are in
@@ -509,7 +507,8 @@ static int check_queue(doctor_run *run, const char *name)
     check_queue_pause(run, name, stats);
     check_capacity(run, name, stats);
     /* The coordinator is the part of the workers that applies limits, schedules and flows. */
-    run->problems += jobq__coordinator_check(run->queue->store, name, run->found, run->user_data);
+    run->problems +=
+        jobq__coordinator_check(run->queue->store, name, run->on_finding, run->user_data);
     check_flow_messages(run, name);
     check_queue_has_worker(run, name, stats);
     rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(run, name) : 0;
@@ -719,7 +718,7 @@ int jobq_queue_doctor_with_stats(
     void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
     doctor_run run = {
-        .queue = queue, .found = found, .get_stats = get_stats, .user_data = user_data};
+        .queue = queue, .on_finding = found, .get_stats = get_stats, .user_data = user_data};
     struct jobq_error connection_error;
     char drivers[256];
     int rc;

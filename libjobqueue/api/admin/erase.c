@@ -9,7 +9,7 @@
  * 1. Find the jobs, and mark them as erased in their flows (chains, batches and graphs). Marking
  *    comes first, so that no flow takes a deletion for a failure, and so that an interrupted
  *    erasure can be repeated.
- * 2. Delete the jobs, and the pending calls of their `failed` callbacks.
+ * 2. Delete the jobs, and their "hooks", the pending calls of their `failed` callbacks.
  * 3. Delete the flows that had no other jobs.
  *
  * If workers are running, a second round removes what they have stored meanwhile. Finally, the
@@ -46,11 +46,15 @@
 
 enum { HISTORY_DELAY_MS = 1500 }; /* workers write the history of done jobs once a second */
 
+/* A deletion is an erasure if it covers all states, and its filter can identify a person. A reason
+ * of death or a kind of error (`key`) would limit it to failed jobs. */
 bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filter)
 {
-    return action->kind == JOBQ_ACTION_DELETE && filter->state &&
-           strcmp(filter->state, "any") == 0 && !filter->reason && !filter->key &&
-           (filter->tag || filter->arg || filter->group || filter->search);
+    const bool covers_all_states =
+        filter->state && strcmp(filter->state, "any") == 0 && !filter->reason && !filter->key;
+    const bool can_identify_person = filter->tag || filter->arg || filter->group || filter->search;
+
+    return action->kind == JOBQ_ACTION_DELETE && covers_all_states && can_identify_person;
 }
 
 /* An unprocessed event, such as "a job of this batch is done", can contain a result or a whole job.
@@ -158,19 +162,20 @@ static int decide_deletion(void *context, const jobq_info *job)
     job_deletion *deletion = context;
     jobq__erasure *erasure = deletion->erasure;
     const jobq_slice id = job->record->id;
-    int rc = is_selected(erasure, job);
+    const int selected = is_selected(erasure, job);
 
-    if (rc <= 0)
-        return rc;
-    /* Part 1 has missed the job if it was pushed or moved meanwhile. Examining it adds it to `kept`
-     * if its payload also contains other people's jobs. */
+    if (selected <= 0)
+        return selected;
     if (!jobq__erasure_keeps_job(erasure, id)) {
-        rc = jobq__erasure_examine_embedded(erasure, job, /* is_selected */ true);
+        /* Part 1 has missed the job if it was pushed or moved meanwhile. This call adds it to
+         * `kept` if its payload also contains other people's jobs, so `kept` is tested again. */
+        const int rc = jobq__erasure_examine_embedded(erasure, job, /* is_selected */ true);
+
         if (rc < 0)
             return rc;
+        if (!jobq__erasure_keeps_job(erasure, id))
+            return 1;
     }
-    if (!jobq__erasure_keeps_job(erasure, id))
-        return 1;
     deletion->has_kept_job = true;
     return 0;
 }
@@ -185,7 +190,7 @@ static int delete_jobs(jobq__erasure *erasure, bool *has_remaining_jobs_out)
     erasure->run->selection = (jobq__selection){
         .states = JOBQ_ANY_STATE, .custom_test = decide_deletion, .context = &deletion};
     rc = jobq__remove_matches(erasure->run);
-    erasure->run->selection = erasure->selection;
+    erasure->run->selection = erasure->selection; /* back to the user's filter */
     *has_remaining_jobs_out = erasure->run->action->skipped > 0 || deletion.has_kept_job;
     return rc;
 }
@@ -222,32 +227,31 @@ static int run_round(jobq__erasure *erasure)
     return rc;
 }
 
-/* Returns 1 if a second round is needed, 0 if not, or an error code. A worker may store the history
- * entry or result of a job just after the first round. If something was skipped, the user has to
- * repeat the erasure anyway. */
-static int needs_second_round(const jobq__action_run *run)
+static int count_workers(jobq_queue *queue, size_t *count_out)
 {
     jobq_workers *workers = NULL;
-    int rc;
+    const int rc = jobq_queue_workers(queue, &workers);
 
-    if (run->action->dry_run || run->action->skipped > 0)
-        return 0;
-    rc = jobq_queue_workers(run->queue, &workers);
-    rc = rc < 0 ? rc : jobq_workers_count(workers) > 0;
+    *count_out = jobq_workers_count(workers);
     jobq_workers_free(workers);
     return rc;
 }
 
 static int run_rounds(jobq__erasure *erasure)
 {
-    const int rc = run_round(erasure);
-    int repeats;
+    const jobq_action *action = erasure->run->action;
+    size_t worker_count;
+    int rc = run_round(erasure);
 
-    if (rc != 0)
+    if (rc != 0 || action->dry_run)
         return rc;
-    repeats = needs_second_round(erasure->run);
-    if (repeats <= 0)
-        return repeats;
+    if (action->skipped > 0)
+        return 0; /* the user has to repeat the erasure anyway */
+    rc = count_workers(erasure->run->queue, &worker_count);
+    if (rc < 0 || worker_count == 0)
+        return rc;
+
+    /* A worker may store the history entry or result of a job just after the first round. */
     jobq__fd_wait(/* only sleep */ -1, HISTORY_DELAY_MS);
     return run_round(erasure);
 }
@@ -297,7 +301,7 @@ int jobq__erase_matches(jobq__action_run *run)
 
     /* Also select the jobs that flows enqueue during the erasure. */
     erasure.selection.includes_late_members = true;
-    /* Also select the jobs that only inherit the matching argument from an earlier job. */
+    /* In the chain [Export(user_id=42), Send(file)], also select Send, which inherits user_id. */
     erasure.selection.follows_origins = true;
     /* Other actions stop at a time limit and continue in a later call. An erasure must finish in
      * this call, because its sets of ids exist only in memory. */

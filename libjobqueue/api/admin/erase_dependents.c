@@ -8,27 +8,36 @@
  * - jobs that ran after it, and may have received its result;
  * - a parent job that started it as a child job, and has stored its outcome.
  *
- * The jobs of a flow are its "members". Each has a "node" until it completes, which lists the
- * members that wait for it. Its entry in the flow's "outline" lists those that it waits for.
+ * The jobs of a flow are its "members". The flow's records are stored with one queue, its `home`,
+ * and have each dependency twice. For the chain A, B:
+ *
+ * - The "node" of A lists B as a dependent. It exists only until A completes.
+ * - The "outline" entry of B lists A as a dependency. It remains after they complete.
  */
 #include "api/admin/erase_dependents.h"
 
 #include "api/admin/erase_members.h"
 
-/* Whether one of the flow's callbacks has become due (its bit is in `triggered_callbacks`) but was
- * never enqueued. That happens if the erasure of a member ends the flow, because an erasure runs no
- * callbacks. */
+/* Whether the member or callback with this index still waits to be enqueued. */
+static bool is_unqueued(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    return jobq__node_has_unqueued_job(jobq__node_get(txn, flow, index));
+}
+
+/* Whether one of the flow's callbacks has become due but was never enqueued. That happens if the
+ * erasure of a member ends the flow, because an erasure runs no callbacks. */
 static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
 
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return false;
-    for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS; callback++)
-        if ((summary.triggered_callbacks & (1 << callback)) &&
-            jobq__node_has_unqueued_job(
-                jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + callback)))
+    for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS; callback++) {
+        const bool is_due = summary.triggered_callbacks & (1 << callback);
+
+        if (is_due && is_unqueued(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + callback))
             return true;
+    }
     return false;
 }
 
@@ -36,10 +45,10 @@ static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 static bool has_waiting_dependent(jobq__txn *txn, const jobq__erased_member *member)
 {
     const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
+    const int64_t count = (int64_t)(dependents.n / JOBQ__DEPENDENT_SIZE);
 
-    for (int64_t i = 0; (size_t)i < dependents.n / JOBQ__DEPENDENT_SIZE; i++)
-        if (jobq__node_has_unqueued_job(
-                jobq__node_get(txn, member->flow.id, jobq__dependent_at(dependents, i).index)))
+    for (int64_t i = 0; i < count; i++)
+        if (is_unqueued(txn, member->flow.id, jobq__dependent_at(dependents, i).index))
             return true;
     return false;
 }
@@ -63,10 +72,11 @@ static int report_parent(jobq__erasure *erasure, jobq_slice queue, jobq_slice pa
 static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_slice flow,
                                   jobq__outline_entry entry)
 {
+    jobq__decoder indexes = jobq__decoder_of(entry.dependencies);
     char id[JOBQ__MEMBER_ID_SIZE];
 
-    for (jobq__decoder in = jobq__decoder_of(entry.dependencies); in.n >= sizeof(int64_t);) {
-        const int64_t index = jobq__decode_int(&in);
+    while (indexes.n >= sizeof(int64_t)) {
+        const int64_t index = jobq__decode_int(&indexes);
 
         jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
         if (jobq__erasure_erases_job(erasure, jobq__slice_text(id)))
@@ -79,23 +89,24 @@ static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_s
  * received the result of A, and so may have the person's data without matching the filter.
  *
  * An erasure by tag needs no report: B has inherited the tag of A unless it belongs to someone
- * else. The members of a batch do not depend on each other. This reads the outline, because a
- * completed member has no node any more. */
+ * else. The members of a batch do not depend on each other. */
 static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
                                        const jobq__flow_summary *summary)
 {
     const jobq_slice flow = summary->id;
+    const int64_t initial_member_count = summary->created;
     char id[JOBQ__MEMBER_ID_SIZE];
 
     if (erasure->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
         return;
-    for (int64_t i = 0; i < summary->created && !txn->error; i++) {
+    for (int64_t i = 0; i < initial_member_count && !txn->error; i++) {
         const jobq__outline_entry entry = jobq__outline_get(txn, flow, i);
+        jobq_slice result;
 
         if (!follows_erased_member(erasure, txn, flow, entry))
             continue;
-        if (jobq__result_is_erased_or_skipped(
-                jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i))))
+        result = jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i));
+        if (jobq__result_is_erased_or_skipped(result))
             continue;
         jobq__member_id(flow, i, entry.queue, id);
         jobq__action_skip(
@@ -106,6 +117,8 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
     }
 }
 
+/* Reports the dependents in one flow. The search ends at the first "stuck" job, one that will never
+ * run, because the operator is then told to delete the whole flow. */
 int jobq__erasure_report_dependents(jobq__erasure *erasure, jobq_slice home,
                                     const jobq__flow_summary *summary)
 {

@@ -34,7 +34,10 @@ struct jobq_embedded_jobs {
     /* The holder is dead and will be erased. When a task fails, Celery also stores its error as the
      * result of the rest of its chain and of its chord, so those results must be erased too. */
     bool erases_error_copies;
-    bool embeds_match, embeds_others; /* whether any fits the filter, and any does not */
+
+    /* The results, collected by jobq_embedded_jobs_add: */
+    bool embeds_match;  /* some embedded job fits the filter */
+    bool embeds_others; /* some embedded job does not */
     int error;
 };
 
@@ -92,7 +95,7 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
     if (jobs->error != 0)
         return;
     rc = prepare_embedded_job(jobs, message, &push);
-    /* The framework can have a record of the job only if it has already given the job an id. */
+    /* The framework can have a record of the job only if it has set the option `id` itself. */
     if (rc == 0 && jobs->erases_error_copies && jobq__conf_is_set(message->options, id))
         rc = jobq__id_set_add(&jobs->erasure->error_copies, push.id);
     jobs->error = rc < 0 ? rc : compare_embedded_job(jobs, &push);
@@ -101,6 +104,15 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
 static int keep_job(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
 {
     return jobq__id_set_add(&erasure->kept[reason], id);
+}
+
+/* A text search for "42" selects the holder of [Mail(43), Mail(42)], because its payload contains
+ * the second job. Its own arguments show that it is someone else's. */
+static bool is_false_search_hit(jobq__erasure *erasure, const jobq_info *holder)
+{
+    const jobq_filter *filter = &erasure->selection.filter;
+
+    return filter->search && jobq__job_names_someone_else(&erasure->argument_names, filter, holder);
 }
 
 /* Decides whether a holder stays, after its embedded jobs have been compared with the filter.
@@ -112,19 +124,15 @@ static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs 
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
     const bool would_lose_others = jobs->embeds_others && holder->state != JOBQ_DONE;
 
-    if (jobs->embeds_match) {
-        /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is
-         * erased with them. */
-        if (is_container && !would_lose_others)
-            return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
-        /* [Mail(43), Mail(42)]: the holder is someone else's. A text search for "42" selects it all
-         * the same, because its payload contains the embedded job. */
-        if (!is_selected ||
-            (erasure->selection.filter.search &&
-             jobq__job_names_someone_else(&erasure->argument_names, &erasure->selection.filter,
-                                          jobs->holder)))
-            return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
-    }
+    /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is erased
+     * with them. `derived` has the jobs that are erased although they do not match. */
+    if (jobs->embeds_match && is_container && !would_lose_others)
+        return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
+
+    /* [Mail(43), Mail(42)]: the holder is someone else's. The operator is told about it. */
+    if (jobs->embeds_match && (!is_selected || is_false_search_hit(erasure, jobs->holder)))
+        return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
+
     /* [Mail(42), Mail(43)]: deleting the holder would lose someone else's job. */
     if (is_selected && would_lose_others)
         return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
@@ -172,21 +180,28 @@ static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, b
     return jobs.error < 0 ? jobs.error : decide_about_holder(erasure, &jobs, is_selected);
 }
 
+static bool is_in_searched_queue(const jobq__erasure *erasure, const jobq_record *job)
+{
+    const char *queue = erasure->selection.filter.queue;
+
+    return !queue || jobq__slice_equal(job->queue, jobq__slice_text(queue));
+}
+
 /* Decides whether the job must stay because of jobs that are embedded in it. `is_selected` says
  * whether it would otherwise be erased. Other jobs are examined too, as they may embed a match. */
 int jobq__erasure_examine_embedded(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_record *record = job->record;
-    const char *queue = erasure->selection.filter.queue;
-    const bool has_payload = record->body.n > 0;
+    const bool has_payload = record->body.n > 0; /* a history entry has none */
 
     /* An adapter marks the jobs that its eraser has to examine. */
     if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
-    if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
+    if (!is_selected && (!has_payload || !is_in_searched_queue(erasure, record)))
         return 0;
-    if (jobq__eraser_handles_job(erasure->run, job))
-        return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
+
     /* Without its eraser, there is no telling whose jobs the payload contains. */
-    return is_selected || has_payload ? keep_job(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
+    if (!jobq__eraser_handles_job(erasure->run, job))
+        return keep_job(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER);
+    return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
 }

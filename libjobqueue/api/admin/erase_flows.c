@@ -27,8 +27,11 @@ enum { KEYS_PER_COMMIT = 500 };
 typedef struct jobq__examined_flow {
     struct jobq__examined_flow *next;
     jobq_slice home;
-    jobq__flow_summary summary;
-    bool must_discard, is_discarded, is_deleted; /* set in this order as the erasure proceeds */
+    jobq__flow_summary summary; /* as it was read, before step 1 changed it */
+
+    bool must_discard; /* step 1 has chosen it */
+    bool is_discarded; /* step 1 has processed it */
+    bool is_deleted;   /* step 2 has deleted its last key */
 } examined_flow;
 
 static bool has_parent_job(const jobq__flow_summary *summary)
@@ -56,18 +59,18 @@ static int count_if_erased_or_skipped(void *count, jobq_slice home, jobq_kv item
 static int decide_whether_to_discard(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;
-    int64_t gone = 0;
-    jobq_slice results;
-    jobq__txn txn;
+    int64_t erased_or_skipped = 0;
+    jobq_slice prefix;
+    jobq__txn txn; /* only provides the memory of `prefix` */
     int rc;
 
     jobq__txn_init(&txn, erasure->store, flow->home);
     /* An empty member key gives the common prefix of the keys of all results. */
-    results = jobq__member_result_key(&txn, summary->id, jobq__slice_text(""), 0);
+    prefix = jobq__member_result_key(&txn, summary->id, jobq__slice_text(""), 0);
     rc = txn.error ? txn.error
-                   : jobq__each_key(erasure->store, flow->home, results, count_if_erased_or_skipped,
-                                    &gone);
-    flow->must_discard = summary->is_sealed && gone >= member_count(summary);
+                   : jobq__each_key(erasure->store, flow->home, prefix, count_if_erased_or_skipped,
+                                    &erased_or_skipped);
+    flow->must_discard = summary->is_sealed && erased_or_skipped >= member_count(summary);
     jobq__txn_free(&txn);
     return rc;
 }
@@ -122,6 +125,8 @@ static void store_discarded(jobq__txn *txn, void *user_data)
         return;
     jobq__flow_alias_release(txn, &summary); /* frees the id that the application chose */
     jobq__txn_delete(txn, jobq__flow_unfinished_key(txn, summary.id));
+
+    /* The new summary drops all other fields, including the first error. */
     jobq__flow_summary_put(txn, &(jobq__flow_summary){.id = summary.id,
                                                       .name = summary.name,
                                                       .queues = summary.queues,
@@ -155,50 +160,58 @@ static int add_child_ids(jobq__erasure *erasure, const jobq__flow_summary *summa
     return rc;
 }
 
-static int discard_flow(jobq__erasure *erasure, examined_flow *flow)
+static int add_callback_ids(jobq__erasure *erasure, const jobq__flow_summary *summary)
 {
-    int rc = erasure->run->action->dry_run
-                 ? 0
-                 : jobq__txn_run(erasure->store, flow->home, store_discarded, flow);
+    int rc = 0;
 
-    flow->is_discarded = true;
-    if (rc == 0 && has_parent_job(&flow->summary))
-        return add_child_ids(erasure, &flow->summary);
     for (int callback = 0; callback < JOBQ_FLOW_CALLBACKS && rc == 0; callback++)
-        rc = jobq__erasure_add_callback(erasure, flow->summary.id, callback);
+        rc = jobq__erasure_add_callback(erasure, summary->id, callback);
     return rc;
 }
 
-/* Discards the flows that have `must_discard` or an erased parent. Their members may be parents
- * too, so the caller repeats this. Returns 1 if it has discarded a flow, 0 if not, or an error
- * code. */
-static int discard_next_level(jobq__erasure *erasure)
+static int discard_flow(jobq__erasure *erasure, examined_flow *flow)
 {
-    int result = 0;
+    int rc = 0;
+
+    if (!erasure->run->action->dry_run)
+        rc = jobq__txn_run(erasure->store, flow->home, store_discarded, flow);
+    flow->is_discarded = true;
+    if (rc != 0)
+        return rc;
+    if (has_parent_job(&flow->summary))
+        return add_child_ids(erasure, &flow->summary);
+    return add_callback_ids(erasure, &flow->summary);
+}
+
+/* Discards the flows that have `must_discard` or an erased parent. */
+static int discard_next_level(jobq__erasure *erasure, bool *found_any_out)
+{
+    int rc = 0;
 
     for (examined_flow *flow = erasure->flows; flow; flow = flow->next)
-        flow->must_discard |= has_parent_job(&flow->summary) &&
-                              jobq__erasure_erases_job(erasure, flow->summary.parent);
-    for (examined_flow *flow = erasure->flows; flow && result >= 0; flow = flow->next) {
-        if (flow->must_discard && !flow->is_discarded) {
-            const int rc = discard_flow(erasure, flow);
+        if (has_parent_job(&flow->summary) &&
+            jobq__erasure_erases_job(erasure, flow->summary.parent))
+            flow->must_discard = true;
 
-            result = rc < 0 ? rc : 1;
+    *found_any_out = false;
+    for (examined_flow *flow = erasure->flows; flow && rc >= 0; flow = flow->next) {
+        if (flow->must_discard && !flow->is_discarded) {
+            rc = discard_flow(erasure, flow);
+            *found_any_out = true;
         }
     }
-    return result;
+    return rc;
 }
 
 int jobq__erasure_discard_flows(jobq__erasure *erasure)
 {
-    int rc =
-        jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, erasure);
+    bool found_any = true;
+    int rc = jobq__index_each_key(erasure->store, /* in the queues with */ JOBQ__KEY_FLOW,
+                                  /* visit each */ JOBQ__KEY_FLOW, examine_flow, erasure);
 
-    if (rc < 0)
-        return rc;
-    do {
-        rc = discard_next_level(erasure);
-    } while (rc > 0);
+    /* The jobs of a discarded flow may be the parents of further flows. */
+    while (rc >= 0 && found_any)
+        rc = discard_next_level(erasure, &found_any);
     return rc;
 }
 
@@ -231,7 +244,7 @@ static int delete_flow(jobq__erasure *erasure, examined_flow *flow)
 }
 
 /* If some jobs could not be deleted (`has_remaining_jobs`), the discarded flows are left for the
- * next erasure. */
+ * next erasure. For a flow that stays, the operator is told which jobs depended on erased ones. */
 int jobq__erasure_finish_flows(jobq__erasure *erasure, bool has_remaining_jobs)
 {
     int rc = 0;

@@ -6,8 +6,6 @@
  */
 #include "api/admin/erase_hooks.h"
 
-#include <jobqueue/sys/array.h>
-
 #include "api/admin/list.h"
 #include "core/job/failure_hook.h"
 
@@ -17,13 +15,19 @@ enum { PAGE_ITEMS = 100 };
  * the framework is later told to do the hook's cleanup, such as releasing locks. */
 static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
 {
-    int result = 0;
-    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
-                                   .count = 1, .results = &result};
+    int hook_result = 0;
+    jobq_update_params deletion = {.action = JOBQ_UPDATE_DELETE,
+                                   .states = JOBQ__ANY_WAITING,
+                                   .ids = &hook->id,
+                                   .count = 1,
+                                   .results = &hook_result};
     const int rc = jobq__store_update_jobs(erasure->store, &deletion);
 
-    return rc < 0 || result < 0 ? rc
-                                : jobq__id_set_add(&erasure->run->jobs_with_erased_hook, job_id);
+    if (rc < 0)
+        return rc;
+    if (hook_result < 0) /* it is no longer waiting */
+        return 0;
+    return jobq__id_set_add(&erasure->run->jobs_with_erased_hook, job_id);
 }
 
 /* Returns 1 if the erasure applies to the hook of the job `job_id`, 0 if not, or an error code. */
@@ -76,22 +80,27 @@ static int delete_hooks_of_page(void *context, const jobq_batch *page)
     return rc;
 }
 
-/* Hooks wait in internal queues. */
+static int delete_hooks_in_state(jobq__erasure *erasure, jobq_slice queue, uint8_t state)
+{
+    const jobq_list_params hooks = {.queue = queue, .state = state, .limit = PAGE_ITEMS};
+
+    return jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
+}
+
+/* Deletes the waiting hooks. With `includes_running`, it also reports the running ones. */
 int jobq__erasure_delete_hooks(jobq__erasure *erasure, bool includes_running)
 {
-    static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
     jobq_batch queues = {0};
     int rc = jobq__store_all_queues(erasure->store, &queues);
 
-    for (const jobq_record *listed = queues.first; listed; listed = listed->next) {
-        for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
-            const jobq_list_params hooks = {
-                .queue = listed->queue, .state = states[i], .limit = PAGE_ITEMS};
-
-            if (jobq__queue_is_internal(listed->queue) &&
-                (includes_running || states[i] != JOBQ_RESERVED))
-                rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
-        }
+    for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next) {
+        if (!jobq__queue_is_internal(listed->queue))
+            continue; /* only internal queues have hooks */
+        rc = delete_hooks_in_state(erasure, listed->queue, JOBQ_DELAYED);
+        if (rc == 0)
+            rc = delete_hooks_in_state(erasure, listed->queue, JOBQ_READY);
+        if (rc == 0 && includes_running)
+            rc = delete_hooks_in_state(erasure, listed->queue, JOBQ_RESERVED);
     }
     jobq__batch_free(&queues);
     return rc;

@@ -12,7 +12,7 @@
  * - a member's result is stored when it has ended.
  *
  * Matching members are first collected in erasure->members, and then erased in transactions that
- * each cover many of them.
+ * each cover many of them. New members go to the front of that list, before the committed ones.
  */
 #include "api/admin/erase_members.h"
 
@@ -58,17 +58,20 @@ static void erase_member(jobq__txn *txn, jobq__erased_member *member)
 {
     const jobq_slice flow = member->flow.id;
     const jobq__node node = jobq__node_get(txn, flow, member->index);
+    const bool is_callback = member->index >= JOBQ__FIRST_CALLBACK_INDEX;
     jobq__flow_summary summary;
 
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return;
+
+    /* Later steps use these facts to find the jobs that depended on this one. */
     member->has_dependents = node.dependents.n > 0;
     member->parent_has_outcome = summary.is_reported;
     member->is_first_failure = jobq__slice_equal(summary.failure.job_id, member->job_id);
 
-    if (jobq__node_has_unqueued_job(node))
+    if (jobq__node_has_unqueued_job(node)) /* rewrite the node without the job */
         jobq__node_put(txn, flow, member->index, (jobq__node){.dependents = node.dependents});
-    if (member->index < JOBQ__FIRST_CALLBACK_INDEX)
+    if (!is_callback)
         jobq__member_result_put(txn,
                                 jobq__member_result_key(txn, flow, member->flow.key, member->index),
                                 jobq__slice_text(JOBQ__RESULT_OF_ERASED));
@@ -87,14 +90,15 @@ static const jobq__erased_member *find_end_of_commit(const jobq__erased_member *
 {
     const jobq__erased_member *member = first;
 
-    for (int i = 0; member && !member->is_committed && i < MEMBERS_PER_COMMIT;
-         i++, member = member->next)
-        if (!jobq__slice_equal(member->flow.home, first->flow.home))
+    for (int count = 0; member && count < MEMBERS_PER_COMMIT; count++) {
+        if (member->is_committed || !jobq__slice_equal(member->flow.home, first->flow.home))
             break;
+        member = member->next;
+    }
     return member;
 }
 
-static void erase_members(jobq__txn *txn, void *first)
+static void erase_members_of_commit(jobq__txn *txn, void *first)
 {
     const jobq__erased_member *end = find_end_of_commit(first);
 
@@ -124,16 +128,16 @@ int jobq__erasure_add_callback(jobq__erasure *erasure, jobq_slice flow, int call
 /* Writes the erasure of the newly found members to their flows. */
 int jobq__erasure_commit_members(jobq__erasure *erasure)
 {
+    jobq__erased_member *member = erasure->members;
     int rc = 0;
 
-    for (jobq__erased_member *member = erasure->members;
-         member && !member->is_committed && rc == 0;) {
+    while (member && !member->is_committed && rc == 0) {
         const jobq__erased_member *end = find_end_of_commit(member);
 
-        rc = jobq__txn_run(erasure->store, member->flow.home, erase_members, member);
+        rc = jobq__txn_run(erasure->store, member->flow.home, erase_members_of_commit, member);
         for (; member != end && rc == 0; member = member->next) {
             member->is_committed = true;
-            if (member->is_first_failure)
+            if (member->is_first_failure) /* the `catch` callback is given its error */
                 rc = jobq__erasure_add_callback(erasure, member->flow.id, JOBQ_FLOW_CATCH);
         }
     }
@@ -160,7 +164,7 @@ static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
     record.enqueued_at_ms = found->created_at_ms;
     record.stored_result = found->stored_result;
     job->record = &record;
-    rc = jobq__selection_matches(&erasure->selection, job, NULL);
+    rc = jobq__selection_matches(&erasure->selection, job, /* store */ NULL);
     if (rc > 0) {
         rc = jobq__id_set_add(&erasure->in_flows, record.id);
         if (rc == 0)
@@ -170,6 +174,7 @@ static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
     return rc;
 }
 
+/* Visits one record of a flow. The decoder returns a positive number if that describes a job. */
 static int search_key(void *context, jobq_slice home, jobq_kv item)
 {
     jobq__arena arena = {0};
@@ -187,8 +192,8 @@ static int search_key(void *context, jobq_slice home, jobq_kv item)
  * that are in no queue, because they are not enqueued yet or have ended. */
 int jobq__erasure_search_flows(jobq__erasure *erasure)
 {
-    const int rc = jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA,
-                                        search_key, erasure);
+    const int rc = jobq__index_each_key(erasure->store, /* in the queues with */ JOBQ__KEY_FLOW,
+                                        /* visit each */ JOBQ__KEY_FLOW_DATA, search_key, erasure);
 
     return rc < 0 ? rc : jobq__erasure_commit_members(erasure);
 }

@@ -7,8 +7,8 @@
  * - Chords. The members of a Celery chord pass their results to one job, the chord's body. While
  *   other people's jobs still need the chord, user 42's member must stay (erasure->kept). Otherwise
  *   the chord and its body are erased too (erasure->derived).
- * - Origins. A job that mentions user 42 has pushed a job that names nobody, and is that job's
- *   "origin". The pushed job could be anyone's, so the operator has to decide (erasure->undecided).
+ * - Origins. If Report(users=[42, 43]) pushes Render(file=7), it is the "origin" of Render. Render
+ *   could be for either user, so the operator has to decide (erasure->undecided).
  * - Jobs inside another job's payload, which erase_embedded.c handles.
  *
  * Nothing is deleted here. A job names its chord and origin in its "context", key-value metadata
@@ -22,12 +22,16 @@
 #include "core/job/origin.h"
 #include "util/error.h"
 
-/* A job that has an origin or is in a chord. Each of these ids is empty if there is none. */
+/* A job that has an origin or is in a chord. */
 typedef struct related_job {
     struct related_job *next;
-    jobq_slice id, origin, chord;
+    jobq_slice id;
+    jobq_slice chord; /* the id of the chord of which it is a member, or empty */
+    /* The id of the job that pushed it, or empty. For a chord's body, the id of that chord. */
+    jobq_slice origin;
     uint8_t state;
-    bool names_someone_else, will_be_erased;
+    bool names_someone_else; /* for example, it has user_id=43 */
+    bool will_be_erased;     /* as decided before the chords are examined */
 } related_job;
 
 typedef struct {
@@ -47,8 +51,8 @@ static int examine_and_collect_job(void *context, const jobq_info *job)
     jobq__erasure *erasure = list->erasure;
     const jobq_slice origin = jobq__origin_id(jobq__info_context(job, JOBQ__CONTEXT_ORIGIN));
     const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
-    const int rc = jobq__erasure_examine_embedded(
-        erasure, job, jobq__id_set_has(&erasure->matched, job->record->id));
+    const bool is_match = jobq__id_set_has(&erasure->matched, job->record->id);
+    const int rc = jobq__erasure_examine_embedded(erasure, job, is_match);
     related_job *related;
 
     if (rc < 0 || (!origin.p && !chord.p))
@@ -67,9 +71,8 @@ static int examine_and_collect_job(void *context, const jobq_info *job)
     return related->id.p && related->origin.p && related->chord.p ? 0 : jobq__error_nomem();
 }
 
-/* Collects the chords whose results are still needed by a job that is not erased: a member that has
- * yet to finish, or a body that has not completed. A body names its chord as its origin. The set
- * also gets other origins, which is harmless because only chords are looked up in it. */
+/* Collects the chords that a remaining job still needs. The set also gets origins that are not
+ * chords, which is harmless because only chords are looked up in it. */
 static int find_chords_in_use(const related_job *first, jobq__id_set *out)
 {
     int rc = 0;
@@ -77,6 +80,7 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
     for (const related_job *job = first; job && rc == 0; job = job->next) {
         if (job->will_be_erased || job->state == JOBQ_DONE)
             continue;
+        /* A body needs its chord until it is done, and a member until it is done or dead. */
         rc = jobq__id_set_add(out, job->origin);
         if (rc == 0 && job->state != JOBQ_DEAD)
             rc = jobq__id_set_add(out, job->chord);
@@ -129,10 +133,9 @@ static int examine_chords(jobq__erasure *erasure, const related_job *first)
     return rc;
 }
 
-/* Finds the jobs that do not match although their origin does, and that name no other person. For
- * example, a job that mentions the users 42 and 43 has pushed Render(file=7), which could be for
- * either. A filter by tag leaves no such doubt, because a job inherits user:42 unless it has
- * another "user:" tag. */
+/* Finds the jobs that do not match although their origin does, and that name no other person. A
+ * filter by tag leaves no such doubt, because a job inherits the tag user:42 from its origin unless
+ * it has another "user:" tag. */
 static int find_undecided(jobq__erasure *erasure, const related_job *first)
 {
     const jobq_filter *filter = &erasure->selection.filter;
@@ -140,11 +143,13 @@ static int find_undecided(jobq__erasure *erasure, const related_job *first)
 
     if (filter->tag || (!filter->arg && !filter->search))
         return 0;
-    for (const related_job *job = first; job && rc == 0; job = job->next)
-        if (!job->will_be_erased && !job->names_someone_else &&
-            jobq__id_set_has(&erasure->matched, job->origin) &&
+    for (const related_job *job = first; job && rc == 0; job = job->next) {
+        if (job->will_be_erased || job->names_someone_else)
+            continue;
+        if (jobq__id_set_has(&erasure->matched, job->origin) &&
             !jobq__erasure_keeps_job(erasure, job->id))
             rc = jobq__id_set_add(&erasure->undecided, job->id);
+    }
     return rc;
 }
 
@@ -162,11 +167,12 @@ static int scan_and_collect(related_list *list, jobq__selection selection)
  * a scan of their own. */
 int jobq__erasure_examine_related(jobq__erasure *erasure)
 {
+    const jobq__selection full_jobs = {.states = JOBQ_ANY_STATE, .omits_summaries = true};
+    const jobq__selection history = {.states = JOBQ__ONLY_DONE};
     related_list list = {.erasure = erasure};
-    int rc = scan_and_collect(&list,
-                              (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
+    int rc = scan_and_collect(&list, full_jobs);
 
-    rc = rc < 0 ? rc : scan_and_collect(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
+    rc = rc < 0 ? rc : scan_and_collect(&list, history);
     if (rc < 0)
         return rc;
 

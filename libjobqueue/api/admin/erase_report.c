@@ -72,7 +72,7 @@ static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
 
     if (!jobq__schedule_decode(item.value, &schedule))
         return 0;
-    schedule.job.id = schedule.name;
+    schedule.job.id = schedule.name; /* the template for its jobs has no id */
     schedule.job.queue = queue;
     rc = jobq__selection_matches_push(&run->selection, &schedule.job, /* pushed_at_ms */ 0);
     if (rc > 0)
@@ -83,6 +83,6 @@ static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
 
 int jobq__erasure_report_schedules(jobq__action_run *run)
 {
-    return jobq__index_each_key(run->queue->store, /* indexed_kind */ JOBQ__KEY_SCHEDULE,
-                                /* visited_kind */ JOBQ__KEY_SCHEDULE, report_schedule, run);
+    return jobq__index_each_key(run->queue->store, /* in the queues with */ JOBQ__KEY_SCHEDULE,
+                                /* visit each */ JOBQ__KEY_SCHEDULE, report_schedule, run);
 }

@@ -37,8 +37,8 @@ static int read_parent_id(jobq__store *store, const jobq_info *job, char id_out[
     int rc = JOBQ_ENOTFOUND;
 
     if (!jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL))
-        return rc;
-    jobq__txn_init(&txn, store, job->header.flow.home);
+        return JOBQ_ENOTFOUND;
+    jobq__txn_init(&txn, store, job->header.flow.home); /* the queue that stores the flow */
     if (jobq__flow_summary_get(&txn, job->header.flow.id, &summary) && summary.parent.p) {
         jobq__format(id_out, JOBQ_ID_SIZE, "%.*s", (int)summary.parent.n,
                      (const char *)summary.parent.p);
@@ -56,6 +56,8 @@ static int find_root(const jobq__erasure *erasure, const jobq_info *job, char id
 
     jobq__format(id_out, JOBQ_ID_SIZE, "%.*s", (int)job->record->id.n,
                  (const char *)job->record->id.p);
+
+    /* Each call replaces the id with its parent's, until there is no parent or that is deleted. */
     rc = read_parent_id(erasure->store, job, id_out);
     for (int depth = 0; rc == 0 && depth < MAX_DEPTH; depth++) {
         jobq_info *parent = NULL;
@@ -103,18 +105,24 @@ int jobq__erasure_find_undos(jobq__erasure *erasure)
  * those that are only in their tree go into separate sets, which are reported separately. */
 int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job)
 {
-    jobq__id_set *kept = &erasure->kept[JOBQ__KEPT_HAS_UNDOS];
+    jobq__id_set *undo_owners = &erasure->kept[JOBQ__KEPT_HAS_UNDOS];
+    jobq__id_set *relatives = &erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS];
     char root[JOBQ_ID_SIZE] = "";
     bool must_stay = false;
-    int rc = erasure->with_undos ? find_root(erasure, job, root) : 0;
+    int rc;
 
-    for (const job_with_undos *other = erasure->with_undos; other && rc == 0; other = other->next)
-        if (strcmp(other->root, root) == 0) {
-            must_stay = true;
-            if (!jobq__id_set_has(kept, jobq__slice_text(other->id)))
-                rc = jobq__id_set_add(kept, jobq__slice_text(other->id));
-        }
-    if (rc == 0 && must_stay && !jobq__id_set_has(kept, job->record->id))
-        rc = jobq__id_set_add(&erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS], job->record->id);
+    if (!erasure->with_undos)
+        return 0;
+    rc = find_root(erasure, job, root);
+
+    for (const job_with_undos *owner = erasure->with_undos; owner && rc == 0; owner = owner->next) {
+        if (strcmp(owner->root, root) != 0)
+            continue;
+        must_stay = true;
+        if (!jobq__id_set_has(undo_owners, jobq__slice_text(owner->id)))
+            rc = jobq__id_set_add(undo_owners, jobq__slice_text(owner->id));
+    }
+    if (rc == 0 && must_stay && !jobq__id_set_has(undo_owners, job->record->id))
+        rc = jobq__id_set_add(relatives, job->record->id);
     return rc < 0 ? rc : must_stay;
 }

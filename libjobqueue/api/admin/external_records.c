@@ -37,6 +37,17 @@ void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser)
     queue->eraser = eraser ? *eraser : (jobq_eraser){0};
 }
 
+/* Whether an eraser is registered and can apply the filter. Erasers cannot select their records by
+ * age, worker or size. */
+static bool has_usable_eraser(const jobq__action_run *run)
+{
+    const jobq_filter *filter = &run->selection.filter;
+    const bool has_unsupported_condition =
+        filter->older_than_ms || filter->newer_than_ms || filter->worker || filter->larger_than;
+
+    return run->queue->eraser.erase && !has_unsupported_condition;
+}
+
 /* ---- the notice ------------------------------------------------------------------------------ */
 
 static void write_notice(jobq__txn *txn, void *user_data)
@@ -62,25 +73,11 @@ int jobq__external_records_set_notice(jobq__store *store, const char *framework,
         item.value = jobq__txn_sealed(&txn); /* the encoded text, with a version and checksum */
     }
     stored = jobq__txn_get(&txn, item.key);
-    if (txn.error == 0 && !jobq__slice_equal(stored, item.value)) {
-        const int write_rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_notice, &item);
-
-        jobq__txn_fail(&txn, write_rc); /* has no effect on success */
-    }
     rc = txn.error;
+    if (rc == 0 && !jobq__slice_equal(stored, item.value))
+        rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_notice, &item);
     jobq__txn_free(&txn);
-    return rc;
-}
-
-/* Whether an eraser is registered and can apply the filter. Erasers cannot select their records by
- * age, worker or size. */
-static bool has_usable_eraser(const jobq__action_run *run)
-{
-    const jobq_filter *filter = &run->selection.filter;
-    const bool has_unsupported_condition =
-        filter->older_than_ms || filter->newer_than_ms || filter->worker || filter->larger_than;
-
-    return run->queue->eraser.erase && !has_unsupported_condition;
+    return rc < 0 ? rc : 0;
 }
 
 /* ---- pending ids ----------------------------------------------------------------------------- */
@@ -133,7 +130,8 @@ static int set_pending(jobq__action_run *run, jobq_slice framework, const jobq__
 /* Adds the ID of a key FRAMEWORK/ID to the set. */
 static int add_pending_id(void *set, jobq_slice queue, jobq_kv item)
 {
-    const char *key = item.key.p, *id = (const char *)memchr(key, '/', item.key.n) + 1;
+    const char *key = item.key.p;
+    const char *id = (const char *)memchr(key, '/', item.key.n) + 1;
 
     (void)queue;
     return jobq__id_set_add(set, jobq__slice(id, item.key.n - (size_t)(id - key)));
@@ -168,7 +166,7 @@ static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item
     jobq__action_run *run = erasure->run;
     /* The name follows the byte JOBQ__KEY_EXTERNAL_RECORDS. */
     const jobq_slice framework = jobq__slice((const char *)item.key.p + 1, item.key.n - 1);
-    const bool has_eraser =
+    const bool is_registered_framework =
         jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework));
     jobq__decoder in = jobq__record_open(item.value);
     const char *notice = jobq__decode_text(&in);
@@ -176,10 +174,10 @@ static int postpone_unless_handled(void *context, jobq_slice queue, jobq_kv item
     (void)queue;
     if (!notice) /* the key is that of a pending id */
         return 0;
-    if (has_eraser && has_usable_eraser(run))
+    if (is_registered_framework && has_usable_eraser(run))
         return 0; /* call_eraser has handled this framework */
 
-    if (has_eraser)
+    if (is_registered_framework)
         jobq__action_skip(run,
                           "the framework's failed jobs cannot be selected by age, worker or size");
     else
@@ -204,10 +202,13 @@ static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
     if (rc == 0)
         run->action->affected += eraser->erase(eraser->user_data, &run->selection.filter, jobs.ids,
                                                jobs.count, run->action->dry_run, problem);
-    if (*problem)
+
+    if (*problem) {
         jobq__action_skip(run, "%s", problem);
-    if (rc == 0 && (*problem || had_pending))
-        rc = set_pending(run, framework, &jobs, /* are_pending */ *problem != '\0');
+        rc = set_pending(run, framework, &jobs, /* are_pending */ true);
+    } else if (rc == 0 && had_pending) {
+        rc = set_pending(run, framework, &jobs, /* are_pending */ false);
+    }
     jobq__id_set_free(&jobs);
     return rc;
 }

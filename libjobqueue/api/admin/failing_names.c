@@ -5,7 +5,8 @@
  * It reads two kinds of entries from the activity log, the table of statistics that workers write:
  *
  * - JOBQ__ACTIVITY_NAME counts a name's completed and failed attempts, which gives the ranking.
- * - JOBQ__ACTIVITY_FAILURE says which job of that name failed last (`data`), and when (`peak`).
+ * - JOBQ__ACTIVITY_FAILURE says which job of that name failed last (`data`), and when. The time is
+ *   in `peak`, the field of which the log keeps the maximum.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -16,14 +17,23 @@
 
 enum { MINUTE_MS = 60000 };
 
+typedef struct {
+    jobq_activity_range failures; /* the JOBQ__ACTIVITY_FAILURE entries of all names */
+    int64_t now_ms;
+    jobq_failing_visitor visit;
+    void *user_data;
+    size_t visited; /* the number of calls of `visit` so far */
+} name_report;
+
 static int compare_most_failures(const void *left, const void *right)
 {
     const jobq_name_metrics *a = left, *b = right;
 
     if (a->failed != b->failed)
         return a->failed > b->failed ? -1 : 1;
-    /* Ties keep their alphabetical order. Comparing the addresses achieves that, because
-     * jobq__sum_name_metrics has stored the strings in that order. */
+    /* Ties keep their order by queue and name, although qsort is not stable. Each element has its
+     * own copy of `queue`, and jobq__sum_name_metrics has laid these out in that order, so their
+     * addresses give the original positions. */
     return (a->queue > b->queue) - (a->queue < b->queue);
 }
 
@@ -44,13 +54,10 @@ static const jobq_activity *find_last_failure(const jobq_activity_range *failure
     return NULL;
 }
 
-/* Passes a job name and its last error to `visit` and increments *visited, unless the name has
- * recovered. `failures` has the FAILURE entries of all names. */
-static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
-                         const jobq_activity_range *failures, int64_t now_ms,
-                         jobq_failing_visitor visit, void *user_data, size_t *visited)
+/* Passes a job name and its last error to the visitor, unless the name has recovered. */
+static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics, name_report *report)
 {
-    const jobq_activity *entry = find_last_failure(failures, metrics);
+    const jobq_activity *entry = find_last_failure(&report->failures, metrics);
     jobq_failing_name failing = {.metrics = metrics};
     jobq_batch found = {0};
     jobq__job_error error;
@@ -77,9 +84,9 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
     }
     if (rc == JOBQ_ENOTFOUND)
         rc = 0;
-    if (rc == 0 && !has_recovered(&failing, found.first, now_ms)) {
-        visit(user_data, &failing);
-        (*visited)++;
+    if (rc == 0 && !has_recovered(&failing, found.first, report->now_ms)) {
+        report->visit(report->user_data, &failing);
+        report->visited++;
     }
     jobq__batch_free(&found);
     return jobq__count_if_failed(queue, rc);
@@ -100,30 +107,34 @@ static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int
     return rc;
 }
 
-/* Calls `visit` for up to `limit` job names that are failing now, most failed attempts first. */
+/* Calls `visit` for up to `limit` job names that are failing now, most failed attempts first.
+ * *span_ms_out receives the length of the period in which the attempts were counted. */
 int jobq_queue_failing(jobq_queue *queue, const char *queue_name, size_t limit,
                        jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
 {
     jobq_batch memory = {0};
-    jobq_activity_range failures;
+    name_report report = {.visit = visit, .user_data = user_data};
     jobq_name_metrics *list = NULL;
-    size_t count = 0, visited = 0;
-    int64_t from_ms, now_ms = 0;
+    size_t count = 0;
+    int64_t from_ms;
     int rc;
 
     jobq__error_clear();
-    rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &report.now_ms));
     /* Cover the current ten-minute period and the previous one. */
-    from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
-    *span_ms_out = now_ms - from_ms;
+    from_ms = (report.now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
+    *span_ms_out = report.now_ms - from_ms;
 
-    failures = jobq__activity_since(JOBQ__ACTIVITY_FAILURE, from_ms, &memory);
-    rc = rc < 0 ? rc : jobq__activity_read(queue, queue_name, &failures);
-    if (rc == 0 && failures.entries)
+    report.failures = jobq__activity_since(JOBQ__ACTIVITY_FAILURE, from_ms, &memory);
+    rc = rc < 0 ? rc : jobq__activity_read(queue, queue_name, &report.failures);
+    if (rc == 0 && report.failures.entries)
         rc = rank_names_by_failures(queue, queue_name, from_ms, &memory, &list, &count);
 
-    for (size_t i = 0; i < count && visited < limit && list[i].failed > 0 && rc >= 0; i++)
-        rc = visit_failing(queue, &list[i], &failures, now_ms, visit, user_data, &visited);
+    for (size_t i = 0; i < count && rc >= 0; i++) {
+        if (report.visited >= limit || list[i].failed <= 0)
+            break;
+        rc = visit_failing(queue, &list[i], &report);
+    }
     jobq_name_metrics_free(list);
     jobq__batch_free(&memory);
     return rc < 0 ? rc : 0;

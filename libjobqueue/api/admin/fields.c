@@ -12,6 +12,7 @@
  */
 #include "api/admin/fields.h"
 
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
@@ -21,11 +22,13 @@
 
 /* ---- single fields --------------------------------------------------------------------------- */
 
+/* Emits a field without a value: null, or the start or end of a list or plain map. */
 void jobq__emit_marker(const jobq_field_visitor *v, const char *name, jobq_field_type type)
 {
     JOBQ__EMIT(v, .name = name, .type = type);
 }
 
+/* Starts a map. `kind` lets a binding build an object from it, such as a job. */
 void jobq__emit_map(const jobq_field_visitor *v, const char *name, jobq_record_kind kind)
 {
     JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_MAP, .integer = kind);
@@ -47,15 +50,26 @@ void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_m
                .integer = at_ms);
 }
 
-/* Emits null for a value below `min`, which stands for "not set". */
-static void emit_int_if_at_least(const jobq_field_visitor *v, const char *name, int64_t value,
-                                 int64_t min)
+static void emit_int_if(const jobq_field_visitor *v, const char *name, int64_t value, bool is_set)
 {
-    JOBQ__EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
+    JOBQ__EMIT(v, .name = name, .type = is_set ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
                .integer = value);
 }
 
-/* Converts milliseconds to seconds. Emits null for a negative value. */
+static void emit_positive_or_null(const jobq_field_visitor *v, const char *name, int64_t value)
+{
+    emit_int_if(v, name, value, value > 0);
+}
+
+/* A negative count is unknown or does not apply. */
+static void emit_count_or_null(const jobq_field_visitor *v, const char *name, int64_t count)
+{
+    emit_int_if(v, name, count, count >= 0);
+}
+
+enum { NO_DURATION = -1 };
+
+/* Converts milliseconds to seconds. Emits null for a negative value, such as NO_DURATION. */
 static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
 {
     JOBQ__EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
@@ -73,8 +87,14 @@ void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char
     emit_bytes(v, name, string, string ? strlen(string) : 0);
 }
 
+static void emit_nonempty_or_null(const jobq_field_visitor *v, const char *name, const char *string)
+{
+    jobq__emit_string(v, name, *string ? string : NULL);
+}
+
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
+/* `fallback` is emitted if the job lacks the field. It must be "" or NULL. */
 static void emit_info_string(const jobq_field_visitor *v, const char *name, const jobq_info *info,
                              jobq_info_text_field field, const char *fallback)
 {
@@ -177,7 +197,7 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
         JOBQ__EMIT(v, .name = "cpu_time",
                    .type = attempt.usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
                    .real = (double)attempt.usage.cpu_us / 1e6);
-        emit_int_if_at_least(v, "peak_memory", attempt.usage.peak_kb * 1024, 1);
+        emit_positive_or_null(v, "peak_memory", attempt.usage.peak_kb * 1024);
         jobq__emit_string(v, "log", attempt.log);
         jobq__emit_int(v, "log_dropped", attempt.log_dropped);
         if (attempt.trace)
@@ -194,7 +214,7 @@ const char *jobq__info_cancel_name(const jobq_info *info)
     static const char *const names[] = {NULL, "soft", "hard"};
     const int64_t cancel = jobq_info_number(info, JOBQ_INFO_CANCEL);
 
-    return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
+    return cancel >= 0 && cancel < (int64_t)JOBQ_ARRAY_LENGTH(names) ? names[cancel] : NULL;
 }
 
 void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
@@ -261,19 +281,21 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
 static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const char *payload_error,
                       bool hides_sensitive)
 {
-    const char *result_error = NULL;
     size_t n = 0;
     int format = 0;
     const void *body = hides_sensitive ? jobq_info_visible_body(info, &n, &format)
                                        : jobq_info_body(info, &n, &format);
+    const void *result;
+    const char *result_error = NULL;
 
     if (!payload_error && jobq_info_check(info) < 0)
         payload_error = jobq_error_message(jobq_error_last());
     JOBQ__EMIT(v, .name = "payload", .type = JOBQ_FIELD_VALUE,
                .string = payload_error ? NULL : body, .length = n, .integer = format,
                .error_name = "payload_error", .error = payload_error);
-    body = jobq_info_result(info, &n, &format, &result_error);
-    JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = body, .length = n,
+
+    result = jobq_info_result(info, &n, &format, &result_error);
+    JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = result, .length = n,
                .integer = format, .error_name = "result_error", .error = result_error);
     jobq__emit_context(v, info);
 }
@@ -309,7 +331,7 @@ void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
     jobq__emit_time(v, "ended_at", info->ended_at_ms);
     jobq__emit_time(v, "due_at", info->due_at_ms);
     jobq__emit_string(v, "flow_id", info->flow_id);
-    jobq__emit_string(v, "key", *info->key ? info->key : NULL);
+    emit_nonempty_or_null(v, "key", info->key);
     jobq__emit_bool(v, "has_pending_undo", info->has_pending_undo);
 }
 
@@ -391,7 +413,7 @@ static void emit_histogram(const jobq_field_visitor *v, const int64_t *buckets)
         if (buckets[i] == 0)
             continue;
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
-        emit_seconds(v, "up_to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : -1);
+        emit_seconds(v, "up_to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : NO_DURATION);
         jobq__emit_int(v, "count", buckets[i]);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
@@ -460,14 +482,14 @@ void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_
 void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
 {
     emit_selector(limit, v);
-    emit_int_if_at_least(v, "concurrency", limit->concurrency, 1);
-    emit_int_if_at_least(v, "rate", limit->rate, 1);
-    emit_seconds(v, "per", limit->rate ? limit->per_ms : -1);
-    emit_int_if_at_least(v, "weight", limit->weight, 1);
+    emit_positive_or_null(v, "concurrency", limit->concurrency);
+    emit_positive_or_null(v, "rate", limit->rate);
+    emit_seconds(v, "per", limit->rate ? limit->per_ms : NO_DURATION);
+    emit_positive_or_null(v, "weight", limit->weight);
     JOBQ__EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
                .integer = limit->ordered);
-    emit_int_if_at_least(v, "concurrency_used", limit->concurrency_used, 0);
-    emit_int_if_at_least(v, "rate_used", limit->rate_used, 0);
+    emit_count_or_null(v, "concurrency_used", limit->concurrency_used);
+    emit_count_or_null(v, "rate_used", limit->rate_used);
     jobq__emit_bool(v, "unreadable", limit->unreadable);
     emit_attribution(limit, v);
 }
@@ -481,7 +503,7 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
     jobq__emit_string(v, "job", schedule->job);
     jobq__emit_string(v, "cron", schedule->cron);
     jobq__emit_string(v, "timezone", schedule->timezone);
-    emit_seconds(v, "every", schedule->cron ? -1 : schedule->every_ms);
+    emit_seconds(v, "every", schedule->cron ? NO_DURATION : schedule->every_ms);
     jobq__emit_string(v, "missed", schedule->missed);
     jobq__emit_string(v, "overlap", schedule->overlap);
     jobq__emit_bool(v, "declared", schedule->declared);
@@ -489,15 +511,10 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
     jobq__emit_string(v, "held", schedule->held);
     jobq__emit_time(v, "next_run_at", schedule->next_run_at_ms);
     jobq__emit_time(v, "last_run_at", schedule->last_run_at_ms);
-    emit_int_if_at_least(v, "skipped_runs", schedule->skipped_runs, 0);
+    emit_count_or_null(v, "skipped_runs", schedule->skipped_runs);
 }
 
 /* ---- flows ----------------------------------------------------------------------------------- */
-
-static void emit_string_or_null(const jobq_field_visitor *v, const char *name, const char *string)
-{
-    jobq__emit_string(v, name, *string ? string : NULL);
-}
 
 /* A flow is a chain, batch or graph of jobs. One without jobs counts as finished, unless its
  * counters could not be read. */
@@ -526,10 +543,10 @@ void jobq_flow_fields(const jobq_flow_status *flow, const jobq_field_visitor *v)
     /* Never null, because the bindings declare it as required. */
     JOBQ__EMIT(v, .name = "created_at", .type = JOBQ_FIELD_TIME, .integer = flow->created_at_ms);
     jobq__emit_time(v, "finished_at", flow->finished_at_ms);
-    emit_string_or_null(v, "failed_job_id", flow->failed_job_id);
-    emit_string_or_null(v, "failed_key", flow->failed_key);
-    emit_string_or_null(v, "failed_name", flow->failed_name);
-    emit_string_or_null(v, "failed_error", flow->failed_error);
+    emit_nonempty_or_null(v, "failed_job_id", flow->failed_job_id);
+    emit_nonempty_or_null(v, "failed_key", flow->failed_key);
+    emit_nonempty_or_null(v, "failed_name", flow->failed_name);
+    emit_nonempty_or_null(v, "failed_error", flow->failed_error);
 }
 
 void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_visitor *v)

@@ -60,6 +60,7 @@ static bool has_worker(const jobq_info *job, const char *worker)
     return holder && jobq__id_matches_worker(holder, worker);
 }
 
+/* A failure key is a hash that jobs with similar errors share. */
 static bool has_failure_key(const jobq_info *job, const char *key)
 {
     char own[JOBQ_FAILURE_KEY_SIZE];
@@ -181,11 +182,22 @@ static bool matches_fields(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
 
-    return (!s->until_ms || matches_age(s, job)) && (!f->name || has_name(job, f->name)) &&
-           (!jobq__filter_selects_retries(f) || is_retrying(job->record)) &&
-           (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
-           (!f->tag || has_tag(job, f->tag)) && (!f->arg || has_argument(s, job)) &&
-           (!f->key || has_failure_key(job, f->key));
+    if (f->larger_than && jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= f->larger_than)
+        return false;
+    if (f->name && !has_name(job, f->name))
+        return false;
+    if (f->group && !jobq__slice_equal(job->group, jobq__slice_text(f->group)))
+        return false;
+    if (f->tag && !has_tag(job, f->tag))
+        return false;
+    return !f->arg || has_argument(s, job);
+}
+
+static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
+{
+    if (f->key && !has_failure_key(job, f->key))
+        return false;
+    return !f->worker || has_worker(job, f->worker);
 }
 
 /* Tests the filter's free text, which may be an inherited argument, an abbreviated job id, or part
@@ -204,10 +216,11 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
 {
     if (s->custom_test)
         return s->custom_test(s->context, job);
-    if (s->filter.larger_than &&
-        jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
+    if (s->until_ms && !matches_age(s, job))
         return 0;
-    if (!matches_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
+    if (jobq__filter_selects_retries(&s->filter) && !is_retrying(job->record))
+        return 0;
+    if (!matches_fields(s, job) || !matches_attempts(&s->filter, job))
         return 0;
     return s->filter.search ? matches_search(s, job, store) : 1;
 }
