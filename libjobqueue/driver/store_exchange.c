@@ -58,7 +58,7 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
                      size_t want)
 {
     const bool is_last = is_last_part(exchange, settle, n);
-    const jobq_record *last = last_job(exchange->out);
+    const jobq_record *last_old_job = last_job(exchange->out);
     jobq_exchange part = *exchange;
     int rc;
 
@@ -76,8 +76,10 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     rc = store->driver->exchange(store->handle, &part);
     if (n > 0)
         rc = translate_write_error(store, rc);
+
+    /* Damaged data in the store must not reach the worker. */
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
-    rc = sanitize_new_jobs(rc, exchange->out, last, JOBQ_RESERVED);
+    rc = sanitize_new_jobs(rc, exchange->out, last_old_job, /* fallback_state */ JOBQ_RESERVED);
     sanitize_due_times(&part);
 
     copy_part_output(exchange, &part, rc);
@@ -87,7 +89,13 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     return rc;
 }
 
-/* Executes one settlement. If the store rejects it, retries without the error and the history
+/* Does the rest of an exchange, such as reserving jobs, once its settlements have been sent. */
+static int send_without_settlements(jobq__store *store, jobq_exchange *exchange, size_t want)
+{
+    return send_part(store, exchange, NULL, 0, want);
+}
+
+/* Stores one settlement. If the store rejects it, retries without the error and the history
  * entry, which are the likely cause. A second rejection becomes the settlement's result and does
  * not fail the call. */
 static int send_single_settlement(jobq__store *store, jobq_exchange *exchange,
@@ -105,8 +113,7 @@ static int send_single_settlement(jobq__store *store, jobq_exchange *exchange,
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-/* Repeats a part that the store has rejected, with one call for each settlement. After the last
- * part, a further call does the rest of the exchange, such as reserving jobs. */
+/* Repeats a part that the store has rejected, with one call for each settlement. */
 static int send_one_by_one(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
                            size_t n, size_t want)
 {
@@ -120,7 +127,7 @@ static int send_one_by_one(jobq__store *store, jobq_exchange *exchange, jobq_set
     }
     jobq__error_clear(); /* rejections are reported per settlement */
     if (has_other_work && is_last_part(exchange, settle, n))
-        return send_part(store, exchange, NULL, 0, want);
+        return send_without_settlements(store, exchange, want);
     return 0;
 }
 
@@ -131,9 +138,11 @@ static int send_part_isolating_failures(jobq__store *store, jobq_exchange *excha
     const size_t half = n / 2;
     int rc = send_part(store, exchange, settle, n, want);
 
-    /* Without a lock conflict, the result is final unless the store has rejected a value. */
-    if (!exchange->found_lock)
-        return rc == JOBQ_EINVAL && n > 0 ? send_one_by_one(store, exchange, settle, n, want) : rc;
+    if (!exchange->found_lock) {
+        const bool has_rejected_value = rc == JOBQ_EINVAL && n > 0;
+
+        return has_rejected_value ? send_one_by_one(store, exchange, settle, n, want) : rc;
+    }
 
     /* Another transaction has locked one of the jobs. Halve the part until that job stands alone.
      * Its outcome will not be stored, so the store must keep the old list of running jobs. */
@@ -141,7 +150,9 @@ static int send_part_isolating_failures(jobq__store *store, jobq_exchange *excha
     exchange->running_count = 0;
     if (n == 1) {
         settle->result = JOBQ_EBUSY;
-        return is_last_part(exchange, settle, n) ? send_part(store, exchange, NULL, 0, want) : 0;
+        if (!is_last_part(exchange, settle, n))
+            return 0;
+        return send_without_settlements(store, exchange, want);
     }
     rc = send_part_isolating_failures(store, exchange, settle, half, /* want */ 0);
     return rc ? rc : send_part_isolating_failures(store, exchange, settle + half, n - half, want);
@@ -157,7 +168,8 @@ static bool all_have_results(const jobq_exchange *exchange)
 
 int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange)
 {
-    size_t max = store->driver->max_batch, done = 0, left, want = 0;
+    const size_t max = store->driver->max_batch;
+    size_t done = 0, left, want = 0;
     int rc = check_lease(exchange->worker, exchange->lease_ms);
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0; i++)
@@ -166,6 +178,8 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange)
         exchange->settle[i].result = JOBQ__UNCONFIRMED;
     if (rc == 0)
         rc = jobq__store_ensure_ready(store);
+
+    /* Every part before the last is a full batch of settlements. */
     for (; rc == 0 && exchange->settle_count - done > max; done += max)
         rc = send_part_isolating_failures(store, exchange, exchange->settle + done, max,
                                           /* want */ 0);

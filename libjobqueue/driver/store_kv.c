@@ -41,7 +41,8 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
     return rc;
 }
 
-/* Reads jobs that wait for a limit. They are kept in lists called lanes. */
+/* Reads jobs that wait for a limit. They are kept in lists called "lanes", such as one per
+ * customer, and each range names one. A single range without a lane reads ready jobs instead. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek)
 {
     int rc = check_length("queue", peek->queue, 1, QUEUE_MAX_BYTES);
@@ -49,12 +50,12 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
     rc = rc ? rc : check_count("ranges", peek->range_count, JOBQ_KV_MAX_ITEMS);
     for (size_t i = 0; i < peek->range_count && rc == 0; i++) {
         jobq_peek_range *range = &peek->ranges[i];
+        const bool selects_ready_jobs = !range->lane.p && peek->range_count == 1;
 
         range->jobs = NULL;
         range->count = 0;
         rc = check_count("jobs in a range", range->limit, JOBQ_KV_MAX_ITEMS);
-        /* A range without a lane selects ready jobs instead, and must be the only range. */
-        if (rc == 0 && (range->lane.p || peek->range_count > 1))
+        if (rc == 0 && !selects_ready_jobs)
             rc = check_length("lane", range->lane, 1, JOBQ_LANE_MAX);
     }
     if (rc || peek->range_count == 0)

@@ -40,7 +40,7 @@ static bool is_connection_name(const char *s)
     return n > 0 && n <= CONNECTION_NAME_MAX && s[n] == '\0';
 }
 
-/* Resolves a connection name to the DSN in $JOBQUEUE_DSN_<NAME>. */
+/* Resolves a connection name to the DSN in its variable: "eu-mail" reads $JOBQUEUE_DSN_EU_MAIL. */
 static int resolve_connection_name(const char *name, const char **dsn_out)
 {
     char variable[sizeof(DSN_VARIABLE "_") + CONNECTION_NAME_MAX] = DSN_VARIABLE "_";
@@ -127,11 +127,12 @@ static int resolve_file(jobq__store *store)
         return file_dsn_error(driver, "cannot determine the working directory");
 
     n = strlen(cwd) + sizeof("/") + config->path.n;
-    store->file = full = jobq__arena_alloc(&store->arena, n);
+    full = jobq__arena_alloc(&store->arena, n);
     if (!full)
         return jobq__error_nomem();
 
     snprintf(full, n, "%s/%s", cwd, (const char *)config->path.p);
+    store->file = full;
     config->path = jobq__slice_text(full);
     if (runtime.is_web_server && jobq__store_file_is_missing(store))
         return jobq__error_config(
@@ -141,15 +142,15 @@ static int resolve_file(jobq__store *store)
     return 0;
 }
 
-/* Requires "//" in a server DSN. Otherwise the password would be parsed as part of the database
- * name and could appear in messages. */
-static int check_has_authority(const jobq__store *store)
+/* Rejects a server DSN such as "mysql:user:secret@host/app". Without "//", the password would be
+ * parsed as part of the database name and could appear in messages. */
+static int check_has_slashes(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
-    const bool is_server = (store->driver->features & JOBQ_FEATURE_SHARED) &&
-                           !(store->driver->features & JOBQ_FEATURE_FILE);
+    const bool is_in_memory = !(store->driver->features & JOBQ_FEATURE_SHARED);
+    const bool is_file = store->driver->features & JOBQ_FEATURE_FILE;
 
-    if (!is_server || config->host.p)
+    if (is_in_memory || is_file || config->host.p)
         return 0;
     return jobq__error_config("the %s DSN lacks \"//\"; use %s://HOST/...", config->scheme,
                               config->scheme);
@@ -168,7 +169,7 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf)
     if (!store->dsn)
         return jobq__error_nomem();
 
-    /* Check the scheme before the options, so that a missing driver is reported first. */
+    /* This pass skips the options, so that a missing driver is reported first. */
     rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, /* option */ NULL, NULL);
     if (rc < 0)
         return rc;
@@ -176,7 +177,7 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf)
     store->driver = jobq__driver_find(store->config.scheme, strlen(store->config.scheme));
     if (!store->driver)
         return jobq__error_code();
-    rc = check_has_authority(store);
+    rc = check_has_slashes(store);
     rc = rc ? rc : jobq__store_apply_options(store, conf);
     return rc < 0 ? rc : resolve_file(store);
 }

@@ -7,6 +7,9 @@
  * 2. connects if necessary and calls the driver's operation X (CALL_DRIVER), and
  * 3. rejects or corrects implausible results, which damaged data could cause (reply_check.c).
  *
+ * A driver appends jobs to a list (jobq_batch) that may already have some. Step 3 then covers the
+ * jobs after `last_old_job`, and replaces an invalid state with `fallback_state`.
+ *
  * interface/ documents the operations and their parameters. Those that need more than this pattern
  * have store_*.c files of their own.
  */
@@ -34,10 +37,10 @@ int jobq__store_deregister(jobq__store *store, jobq_slice worker)
 
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out)
 {
-    const jobq_record *last = last_job(out);
+    const jobq_record *last_old_job = last_job(out);
     const int rc = CALL_DRIVER(store, list_reserved, worker, out);
 
-    return sanitize_new_jobs(rc, out, last, JOBQ_RESERVED);
+    return sanitize_new_jobs(rc, out, last_old_job, /* fallback_state */ JOBQ_RESERVED);
 }
 
 /* Lists the live workers, and those whose lease has expired but which still hold jobs. */
@@ -59,17 +62,26 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     if (rc < 0)
         return rc;
 
+    /* Rebuild the linked list without the expired workers. */
     out->last_worker = NULL;
     for (jobq_worker_record *worker = *link; worker; worker = worker->next) {
         if (worker->lease_expires_at_ms <= now_ms) {
             out->count--;
             continue;
         }
-        *link = out->last_worker = worker;
+        *link = worker;
+        out->last_worker = worker;
         link = &worker->next;
     }
     *link = NULL;
     return 0;
+}
+
+/* A closed handle's connection is normally cached for reuse. One that has subscribed to
+ * notifications must not be, because they would pile up unread. */
+static void prevent_connection_reuse(jobq__store *store)
+{
+    store->cache.key = jobq__slice(NULL, 0);
 }
 
 /* Blocks until a job may be ready. */
@@ -77,9 +89,7 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *params)
 {
     int rc = jobq__store_ensure_ready(store);
 
-    /* Clearing the key keeps this connection out of the cache. Waiting subscribes to notifications,
-     * which would pile up unread while the connection is cached. */
-    store->cache.key = jobq__slice(NULL, 0);
+    prevent_connection_reuse(store);
     return rc ? rc : store->driver->wait(store->handle, params);
 }
 
@@ -88,7 +98,7 @@ int jobq__store_watch(jobq__store *store, jobq_watch *params)
 {
     const int rc = CALL_DRIVER(store, watch, params);
 
-    store->cache.key = jobq__slice(NULL, 0); /* as in jobq__store_wait */
+    prevent_connection_reuse(store);
     return rc;
 }
 
@@ -105,10 +115,10 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *params)
 static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool omits_large,
                     jobq_batch *out)
 {
-    const jobq_record *last = last_job(out);
+    const jobq_record *last_old_job = last_job(out);
+    const int rc = CALL_DRIVER(store, find, queue, id, omits_large, out);
 
-    return sanitize_new_jobs(CALL_DRIVER(store, find, queue, id, omits_large, out), out, last,
-                             JOBQ_READY);
+    return sanitize_new_jobs(rc, out, last_old_job, /* fallback_state */ JOBQ_READY);
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
@@ -116,6 +126,7 @@ int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_b
     return find_job(store, queue, id, /* omits_large */ false, out);
 }
 
+/* Leaves out the job's body or result if it is large. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
     return find_job(store, queue, id, /* omits_large */ true, out);
@@ -123,7 +134,7 @@ int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, 
 
 int jobq__store_list(jobq__store *store, jobq_list_params *params)
 {
-    const jobq_record *last = last_job(params->out);
+    const jobq_record *last_old_job = last_job(params->out);
     int rc = 0;
 
     if (params->limit < 1 || params->state >= JOBQ_STATES)
@@ -135,7 +146,8 @@ int jobq__store_list(jobq__store *store, jobq_list_params *params)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
     if (rc != 0)
         return rc;
-    return sanitize_new_jobs(CALL_DRIVER(store, list, params), params->out, last, params->state);
+    rc = CALL_DRIVER(store, list, params);
+    return sanitize_new_jobs(rc, params->out, last_old_job, /* fallback_state */ params->state);
 }
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
@@ -192,6 +204,9 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
         if (params->action != JOBQ_UPDATE_DELETE)
             part.states =
                 JOBQ_STATE_BIT(params->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
+
+        /* These arrays have one element per job. A "fence" is the job's delivery number as the
+         * caller has read it, by which the driver skips a job that has run since. */
         part.ids += done;
         part.fences = params->fences ? params->fences + done : NULL;
         part.results += done;
@@ -248,6 +263,7 @@ int jobq__store_clear(jobq__store *store, jobq_clear_params *params)
     return rc ? rc : CALL_DRIVER(store, clear, params);
 }
 
+/* Reads or sets the maximum number of jobs in a queue. */
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -259,6 +275,9 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 }
 
 /* ---- statistics ------------------------------------------------------------------------------ */
+
+/* "Activity" is the time series behind the dashboard. One entry has, for example, a queue's backlog
+ * in one minute. */
 
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
 {
@@ -278,6 +297,7 @@ int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range)
     return rc;
 }
 
+/* Deletes a queue's oldest entries and returns them. */
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range)
 {
     int rc;
@@ -289,6 +309,7 @@ int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range)
     return rc;
 }
 
+/* Deletes entries that are outside the range. */
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range)
 {
     return CALL_DRIVER(store, trim_activity, range);
@@ -323,7 +344,8 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
     params->awaited_value = jobq__slice(NULL, 0);
     params->items = NULL;
     params->item_count = 0;
-    if (!store->driver->attachments) /* a view of the application's connection */
+    /* Only a handle that borrows the application's database connection lacks this operation. */
+    if (!store->driver->attachments)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "steps and signals cannot be accessed through "
                                                   "the application's connection");
     rc = rc ? rc : check_length("id", params->id, 1, ID_MAX_BYTES);
@@ -341,7 +363,8 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
 
 /* ---- the application's statements and transactions ------------------------------------------- */
 
-/* Executes the application's statement only if the worker still owns its job. */
+/* Executes the application's statement only if the worker still owns its job. The text below
+ * completes the error "the sqlite store does not support ...". */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
 {
     int rc = check_length("execute_fenced", params->statement.text, 1, STATEMENT_MAX_BYTES);
@@ -372,6 +395,7 @@ int jobq__store_identify(jobq__store *store, jobq_database *database)
 
 /* ---- other operations ------------------------------------------------------------------------ */
 
+/* Counts one page of a queue's waiting and reserved jobs. A single count could take too long. */
 int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page)
 {
     page->count = 0;

@@ -18,20 +18,20 @@
 /* Collects the options of a DSN's query string. */
 struct query_options {
     jobq__store *store;
-    jobq_conf *conf;
-    jobq_driver_option *extra; /* options of the client library */
-    size_t count;
+    jobq_conf *conf; /* receives our options */
+    jobq_driver_option *client_options;
+    size_t client_count;
 };
 
 static int add_client_option(struct query_options *query, const char *name, const char *value)
 {
-    jobq_driver_option *extra =
-        jobq__arena_grow(&query->store->arena, query->extra, query->count, sizeof(*extra));
+    jobq_driver_option *options = jobq__arena_grow(&query->store->arena, query->client_options,
+                                                   query->client_count, sizeof(*options));
 
-    if (!extra)
+    if (!options)
         return jobq__error_nomem();
-    query->extra = extra;
-    extra[query->count++] = (jobq_driver_option){name, value}; /* already in the arena */
+    query->client_options = options;
+    options[query->client_count++] = (jobq_driver_option){name, value}; /* already in the arena */
     return 0;
 }
 
@@ -43,7 +43,7 @@ static const char *option_name_at(void *user_data, size_t i)
     const char *const *client_names = query->store->driver->client_options;
     size_t own_count = 0;
 
-    while (jobq__conf_next_name(query->conf, own_count))
+    while (jobq__conf_next_name(query->conf, own_count)) /* the name at that index, or NULL */
         own_count++;
     if (i < own_count)
         return jobq__conf_next_name(query->conf, i);
@@ -57,7 +57,7 @@ static const char *option_name_at(void *user_data, size_t i)
 static const struct {
     const char *name;
     size_t setting_offset; /* also the option's index in jobq_conf.is_set */
-} driver_options[] = {
+} driver_specific[] = {
     {"synchronous", offsetof(jobq__settings, synchronous)},
     {"prefix", offsetof(jobq__settings, prefix)},
     {"schema", offsetof(jobq__settings, schema)},
@@ -68,13 +68,13 @@ static const struct {
     {"listen", offsetof(jobq__settings, listen)},
     {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms)},
 };
-enum { DRIVER_OPTION_COUNT = JOBQ_ARRAY_LENGTH(driver_options) };
+enum { DRIVER_SPECIFIC_COUNT = JOBQ_ARRAY_LENGTH(driver_specific) };
 
-/* Options that are not in driver_options are supported by every driver. */
+/* Options that are not in driver_specific are supported by every driver. */
 static bool supports_option(const jobq_driver *driver, const char *name)
 {
-    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
-        if (strcmp(driver_options[i].name, name) == 0)
+    for (size_t i = 0; i < DRIVER_SPECIFIC_COUNT; i++)
+        if (strcmp(driver_specific[i].name, name) == 0)
             return jobq__str_list_contains(driver->options, name, strlen(name));
     return true;
 }
@@ -84,10 +84,15 @@ static const char *supported_option_name_at(void *user_data, size_t i)
 {
     const struct query_options *query = user_data;
     const char *name;
+    size_t supported = 0;
 
-    for (size_t k = 0; (name = option_name_at(user_data, k)) != NULL; k++)
-        if (supports_option(query->store->driver, name) && i-- == 0)
+    for (size_t k = 0; (name = option_name_at(user_data, k)) != NULL; k++) {
+        if (!supports_option(query->store->driver, name))
+            continue;
+        if (supported == i)
             return name;
+        supported++;
+    }
     return NULL;
 }
 
@@ -140,8 +145,8 @@ static int merge_dsn_options(jobq__store *store, jobq_conf *conf, jobq_conf *scr
     struct query_options query = {.store = store, .conf = scratch};
     int rc = jobq__dsn_parse(store->dsn, &store->arena, &store->config, apply_option, &query);
 
-    store->config.extra = query.extra;
-    store->config.extra_count = query.count;
+    store->config.extra = query.client_options;
+    store->config.extra_count = query.client_count;
     rc = rc ? rc : jobq_conf_merge(scratch, conf);
     if (rc < 0)
         return rc;
@@ -152,12 +157,12 @@ static int merge_dsn_options(jobq__store *store, jobq_conf *conf, jobq_conf *scr
 /* Rejects options that the driver does not support, rather than ignoring them. */
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
-    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
-        if (conf->is_set[driver_options[i].setting_offset] &&
-            !supports_option(driver, driver_options[i].name))
+    for (size_t i = 0; i < DRIVER_SPECIFIC_COUNT; i++)
+        if (conf->is_set[driver_specific[i].setting_offset] &&
+            !supports_option(driver, driver_specific[i].name))
             return jobq__error_config(
                 "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name,
-                driver_options[i].name, driver->options[0] ? driver->options : "none");
+                driver_specific[i].name, driver->options[0] ? driver->options : "none");
     return 0;
 }
 

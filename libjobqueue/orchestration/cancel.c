@@ -10,7 +10,8 @@
  * (steps/request_undo.h). A job without attachments has no steps, and therefore nothing to undo.
  *
  * Cancelling thus has two stages: read the job to see whether it has steps, and then change it. The
- * job is not locked in between, so a worker may run it meanwhile.
+ * job is not locked in between, so a worker may run it meanwhile. try_cancel does both stages for
+ * one job. Bulk actions call jobq__cancel_prepare for each job, and then jobq__cancel_execute once.
  */
 #include "orchestration/cancel.h"
 
@@ -67,7 +68,7 @@ int jobq__cancel_execute(jobq__store *store, jobq_cancel_params *jobs, size_t n)
      * must still run, although the job is now dead. */
     for (size_t i = 0; i < n && rc == 0; i++) {
         const bool was_cancelled = jobs[i].result == 0;
-        const bool had_steps = !jobs[i].skip_with_attachments;
+        const bool had_steps = !jobs[i].skip_with_attachments; /* see jobq__cancel_prepare */
 
         if (was_cancelled && had_steps)
             rc = jobq__undo_if_cancelled(store, jobs[i].id);
@@ -106,7 +107,7 @@ static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_ca
 
     if (undo < 0)
         return undo;
-    if (undo == JOBQ__UNDO_REQUESTED || undo == JOBQ__UNDO_IN_PROGRESS)
+    if (undo != JOBQ__UNDO_NOT_NEEDED)
         return JOBQ_CANCEL_PENDING;
 
     rc = jobq__cancel_execute(store, params, 1);
@@ -167,6 +168,7 @@ int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool h
     return rc == JOBQ_ENOTFOUND ? try_cancel(store, queue, params, keep_dead_ms, job_out) : rc;
 }
 
+/* Cancels a job of a flow. A worker does this in the background, and must not wait for a lock. */
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                         bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {

@@ -6,8 +6,11 @@
  *
  * The job then waits in the state "blocked" until it is "admitted": counted against its limit and
  * made ready again. Blocked jobs are kept in lists called "lanes", such as one per customer;
- * record->group names a job's lane. A job is "held" (record->hold) if the pause or limit applies
- * only to some jobs of its queue.
+ * record->group names a job's lane.
+ *
+ * A pause or limit may apply only to some jobs of a queue, such as those named SendMail.
+ * jobq__mark_held_jobs marks the fetched jobs that must wait for one as "held" (record->hold).
+ * That is only a note in memory, which says that the job must be blocked, and in which lane.
  */
 #include "orchestration/coordinator/blocking.h"
 
@@ -17,7 +20,8 @@
 enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
 
 /* Returns the lane to give a job when it is blocked. For a job that already has one, the result is
- * a NULL slice, which keeps that lane. */
+ * a NULL slice, which keeps that lane. The jobs that wait only for the whole queue's limit share a
+ * default lane. */
 static jobq_slice new_lane_if_blocked(const jobq_record *record)
 {
     if (record->group.p)

@@ -42,6 +42,13 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
     return round.found_locked_job;
 }
 
+/* A round examines only some groups. Others may remain if it has tried to make jobs ready
+ * (`added`), has passed over deleted jobs, or has left work for the next round. */
+static bool may_have_more_groups(const jobq__round_params *round)
+{
+    return round->added > 0 || round->has_skipped_jobs || round->unfinished;
+}
+
 /* Deletes the state that limits have left in an emptied queue, which would otherwise stay listed.
  *
  * The coordinator keeps state for each group of jobs that share a limit, and is not told when the
@@ -60,8 +67,7 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
             break;
         if (jobq__coordinator_run_round(store, &round) != 0 || !round.committed)
             break;
-        /* A round that found nothing to do has no groups left to examine. */
-        if (round.added == 0 && !round.unfinished && !round.has_skipped_jobs)
+        if (!may_have_more_groups(&round))
             break;
     }
     jobq__error_clear();

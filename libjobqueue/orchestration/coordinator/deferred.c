@@ -10,6 +10,8 @@
  *
  * This file encodes and applies those messages. Their first byte, the "owner", tells pushes and
  * signals from each other and from the messages of other modules.
+ *
+ * jobq__txn_fail(txn, rc) fails the round's transaction only if `rc` is an error.
  */
 #include "orchestration/coordinator/deferred.h"
 
@@ -45,7 +47,7 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
     jobq__buf_addc(out, JOBQ__OWNER_SIGNALS);
     /* The token is an idempotency key for the delivery. It must not be 0, which means none. */
     jobq__encode_int(out, token ? token : (int64_t)(jobq__rng_u64() | 1));
-    jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1));
+    jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1)); /* with the NUL */
     jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
     jobq__encode_int(out, value.format);
     jobq__encode_bytes(out, jobq__slice(value.body, value.n));
@@ -61,8 +63,8 @@ static bool is_message_for(const jobq_journal_entry *entry, jobq__owner owner)
     return entry->kind == JOBQ_JOURNAL_MESSAGE && jobq__decode_byte(&in) == owner;
 }
 
-/* Stops before the first signal that follows a push. The push may create the signal's job, which
- * exists only after this round has committed. */
+/* Returns how many entries one round can apply: those before the first signal that follows a push.
+ * The push may create the signal's job, which exists only after this round has committed. */
 size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_t count)
 {
     bool has_push = false;
@@ -78,6 +80,7 @@ size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_
 /* Decodes a push and adds it to the round's commit. Its delay counts from `pushed_at_ms`. */
 static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
 {
+    const bool driver_defers_pushes = jobq__store_driver(txn->store)->deferred_queues != NULL;
     jobq_push push;
 
     jobq__decode_push(in, &push);
@@ -97,8 +100,7 @@ static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
     /* A driver that never defers pushes cannot replace a job as part of a commit. It can still meet
      * such a message, if the queue was copied from another store. The job is then pushed
      * separately. If the round fails and repeats the replacement, that is harmless. */
-    if (push.on_duplicate == JOBQ_DUPLICATE_REPLACE &&
-        !jobq__store_driver(txn->store)->deferred_queues) {
+    if (push.on_duplicate == JOBQ_DUPLICATE_REPLACE && !driver_defers_pushes) {
         jobq__txn_fail(txn, jobq__store_push(txn->store, &push, 1));
         if (push.result == JOBQ_EFULL)
             jobq__txn_fail(txn, jobq__error_set(JOBQ_EFULL, "the queue is full"));
@@ -107,7 +109,8 @@ static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
 
     /* The producer can no longer be told of a rejection, so the queue's capacity is ignored. */
     push.ignore_capacity = true;
-    /* A job that is too large for the server must fail the commit, so that its message is kept. */
+    /* The database's size limit still applies. A job that exceeds it must fail the commit, so that
+     * its message is kept. */
     txn->commit.must_fit = true;
     /* The round must not hang if an application has locked the job that is to be replaced. */
     txn->commit.no_wait = true;
@@ -140,6 +143,7 @@ static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
         jobq__txn_fail(txn, rc);
 }
 
+/* Applies the pushes and signals among the round's entries. Returns the number of signals. */
 size_t jobq__deferred_run(const jobq__round *round)
 {
     size_t signals = 0;

@@ -37,7 +37,9 @@ static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
 /* Returns the lowest priority worth admitting, or 0 for any, after a fetch that got all the jobs it
  * wanted. Suppose that the `last` job from this queue has priority 5 and no group. More jobs like
  * it may be ready. An admitted job of priority 4 would only wait behind them, while it occupies a
- * place in its limit. */
+ * place in its limit.
+ *
+ * A job of a group, such as one customer, sets no minimum, because groups take turns. */
 static uint8_t min_priority_to_admit(const jobq_record *last)
 {
     return last && !jobq__group_is_user_defined(last->group) ? last->priority : 0;
@@ -80,15 +82,17 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
  *
  * A stream of priority 5 jobs should not cause a round after every fetch. A round therefore leaves
  * a cutoff in the flags' upper bits. A cutoff of 5 means that it has admitted all that it could
- * from priority 5 up, and nothing below. Only another min_priority can then change anything. */
+ * from priority 5 up, and nothing below. A min_priority of 4 may then admit more jobs, one of 6 may
+ * revoke some, and one of 5 changes nothing. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {
     const int cutoff = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT; /* 0 = none */
     const bool is_due = status->due_at_ms > 0 && status->due_at_ms <= now_ms;
-    const bool may_admit = demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE &&
-                           (cutoff == 0 || min_priority < cutoff);
-    const bool may_revoke = status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > cutoff;
+    const bool has_runnable = status->flags & JOBQ_QUEUE_HAS_RUNNABLE;
+    const bool has_admitted = status->flags & JOBQ_QUEUE_HAS_ADMITTED;
+    const bool may_admit = has_runnable && demand > 0 && (cutoff == 0 || min_priority < cutoff);
+    const bool may_revoke = has_admitted && min_priority > cutoff;
 
     return is_due || may_admit || may_revoke;
 }

@@ -63,7 +63,7 @@ static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
     /* Stop before there are too many events for flows. One entry can contain many. */
     count = jobq__flows_limit_entries(entries, count, &inputs->has_backlog);
 
-    /* A retry of set-aside inputs will continue at the first one that was cut off. */
+    /* If these are set-aside inputs, the next retry continues at the first one that was cut off. */
     if (count < inputs->count)
         inputs->next_aside = inputs->items[count].aside.key;
     inputs->count = count;
@@ -159,6 +159,11 @@ bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
 
 /* ---- one attempt ----------------------------------------------------------------------------- */
 
+static bool is_timer(const jobq__input *input)
+{
+    return input->timer.key.p != NULL;
+}
+
 /* Decodes an input and adds it to the round's timers, arrivals or entries. Returns false if it is
  * unreadable. */
 static bool add_to_round(jobq__round *round, const jobq__input *input)
@@ -166,7 +171,7 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
     jobq_journal_entry entry;
     jobq__timer timer;
 
-    if (input->timer.key.p) { /* an input without a timer key is a journal entry */
+    if (is_timer(input)) {
         if (!jobq__timer_decode(input->timer, &timer))
             return false;
         /* A timer can get here early: an older version of the library could not decode it and set
@@ -189,13 +194,13 @@ static bool add_to_round(jobq__round *round, const jobq__input *input)
  * the next round. */
 static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t count)
 {
-    size_t timers = 0;
+    size_t timer_count = 0;
 
-    /* The timers are at the start of the list. Count and delete them. */
-    for (; timers < count && inputs->items[timers].timer.key.p; timers++)
-        jobq__txn_delete(txn, inputs->items[timers].timer.key);
-    jobq__timers_reset_wake_time(txn, &inputs->timers, timers);
-    jobq__journal_consume(txn, &inputs->read, count - timers);
+    /* The timers are at the start of the list, and the rest is from the journal. */
+    for (; timer_count < count && is_timer(&inputs->items[timer_count]); timer_count++)
+        jobq__txn_delete(txn, inputs->items[timer_count].timer.key);
+    jobq__timers_reset_wake_time(txn, &inputs->timers, timer_count);
+    jobq__journal_consume(txn, &inputs->read, count - timer_count);
 }
 
 /* Resets `round` and gives it the first `count` inputs. An input that cannot be processed gets an
@@ -227,10 +232,13 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count,
         if (set_aside_reason) {
             input->is_unreadable = set_aside_reason->is_unreadable;
             input->problem = set_aside_reason->problem;
+        } else if (add_to_round(round, input)) {
+            /* If this is a retry, forget the problem for which the input was set aside. */
+            input->is_unreadable = false;
+            input->problem = jobq__slice(NULL, 0);
         } else {
-            input->is_unreadable = !add_to_round(round, input);
-            input->problem =
-                jobq__slice_text(input->is_unreadable ? "it " JOBQ__IS_UNREADABLE : NULL);
+            input->is_unreadable = true;
+            input->problem = jobq__slice_text("it " JOBQ__IS_UNREADABLE); /* "it is damaged ..." */
         }
     }
 }

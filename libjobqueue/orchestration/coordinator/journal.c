@@ -63,7 +63,8 @@ void jobq__journal_consume(jobq__txn *txn, const jobq_kv_read *read, size_t coun
 
 static bool has_field_out_of_range(const jobq_journal_entry *entry)
 {
-    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
+    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. `mark` is a number
+     * whose meaning depends on the kind, such as the time at which a message was written. */
     return entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
            entry->group.n > MAX_GROUP_BYTES || entry->count < 0 || entry->count > INT32_MAX ||
            entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX;
@@ -85,7 +86,7 @@ bool jobq__journal_decode_entry(const jobq_journal_entry *entry, jobq_journal_en
     /* A message is addressed to a module of the coordinator, its "owner", which its first byte
      * names. The valid owners are limits, schedules and flows (the three that can have timers), and
      * the two for pushes and signals from an application's transaction (deferred.h). */
-    in = jobq__record_open(entry->data);
+    in = jobq__record_open(entry->data); /* if the checksum is wrong, the owner reads as 0 */
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);
     return jobq__owner_can_have_timers(owner) || owner == JOBQ__OWNER_PUSHES ||

@@ -11,8 +11,9 @@
  * For example, a caller fetches from "high,low" and gets a job of "low", because the jobs of "high"
  * wait for a rate limit. The round for "high" makes one of them ready, so the caller fetches again.
  *
- * A round's `demand` is how many waiting jobs it should make ready. Its "claim" is a lock that
- * keeps other processes from running a round for the same queue.
+ * A round's `demand` is how many waiting jobs it should make ready ("admit"). Afterwards, `added`
+ * is nonzero if there may be new jobs to fetch. A round's "claim" is a lock that keeps other
+ * processes from running a round for the same queue.
  */
 #include "orchestration/coordinator/on_reserve.h"
 
@@ -81,17 +82,18 @@ static bool may_have_better_job(const jobq__round_params *round, const jobq_reco
     if (demands[i].fetched > 0) /* `job` is from this queue */
         return round->admitted_priority > job->priority;
     for (size_t earlier = 0; earlier < i; earlier++)
-        if (demands[earlier].fetched > 0)
+        if (demands[earlier].fetched > 0) /* `job` is from a queue that comes first */
             return false;
     return round->added > 0;
 }
 
+/* Returns 1 if the caller should fetch again, 0 if not, or an error code. */
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
 {
     jobq__queue_demand *demands =
         jobq_batch_alloc(fetch->out, fetch->queue_count * sizeof(*demands));
     const jobq_record *job = fetch->out->first; /* the only fetched job, or NULL */
-    bool fetch_again = false, is_locked_by_other = false;
+    bool fetch_again = false, is_claimed_by_other = false;
 
     if (!demands)
         return jobq__error_nomem();
@@ -100,23 +102,26 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
         jobq__round_params round = {.queue = fetch->queues[i],
                                     .demand = demands[i].demand,
                                     .min_priority = demands[i].min_priority};
-        const bool is_unclaimed = fetch->status[i].claimed_until_ms <= fetch->now_ms;
+        const bool is_claimed = fetch->status[i].claimed_until_ms > fetch->now_ms;
 
         if (!jobq__round_has_work(&fetch->status[i], round.demand, round.min_priority,
                                   fetch->now_ms))
             continue;
-        if (is_unclaimed && !run_rounds(queue, &round, /* needs_job */ !job))
+        if (is_claimed) {
+            is_claimed_by_other = true;
             continue;
-        /* Nothing is committed if another process had the claim, or has taken it since the
-         * fetch. */
-        is_locked_by_other |= !round.committed;
+        }
+        if (!run_rounds(queue, &round, /* needs_job */ !job))
+            continue;
+        /* Nothing is committed if another process has taken the claim since the fetch. */
+        is_claimed_by_other |= !round.committed;
         fetch_again |=
             job ? may_have_better_job(&round, job, demands, i) : may_have_any_job(&round);
     }
 
     /* Another process is running a round. Reporting an empty queue would make the caller sleep for
      * much longer than that round takes. */
-    if (is_locked_by_other && !fetch_again && !job) {
+    if (is_claimed_by_other && !fetch_again && !job) {
         const bool was_interrupted = jobq__fd_wait(/* only sleep */ -1, CLAIM_WAIT_MS) < 0;
 
         fetch_again = !was_interrupted;

@@ -82,7 +82,8 @@ static void prefetch_keys(runner *self)
  *
  * The commit usually need not wait for replicas: if a failover loses it, its inputs reappear and
  * the round is run again. It must wait if messages between queues are involved, because the other
- * queue would keep the effects of the lost commit. */
+ * queue would keep the effects of the lost commit. If the replicas do not confirm it in time, the
+ * round is `unreplicated`, and leaves the delivery of its messages to a later round. */
 static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
     jobq_kv_commit *commit = &outbox->txn->commit;
@@ -113,7 +114,7 @@ static int attempt(runner *self, size_t count, const jobq__input *set_aside_reas
     jobq__round *round = &self->round;
 
     params->warning[0] = '\0';
-    jobq__txn_fetch(&self->txn);
+    jobq__txn_fetch(&self->txn); /* after a rollback, reads the prefetched keys again */
     jobq__txn_delete(&self->txn, failure_key(&self->txn));
     jobq__inputs_begin(&self->inputs, count, set_aside_reason, round);
 
@@ -209,6 +210,7 @@ static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *para
     txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     jobq__txn_commit(txn);
 
+    /* The commit has released the round's claim. Clear `txn`, and reuse it to take the new one. */
     jobq__txn_rollback(txn);
     params->is_backoff_shared = jobq__txn_try_claim(txn, &read) > 0;
     jobq__error_restore(&cause);
@@ -277,7 +279,7 @@ static bool run_destination_rounds(jobq__store *store, void *user_data, jobq_sli
     for (int i = 0; i < ROUNDS_PER_DESTINATION && outermost->nested_rounds < MAX_NESTED_ROUNDS;
          i++) {
         outermost->nested_rounds++;
-        jobq__coordinator_run_round(store, &destination);
+        jobq__coordinator_run_round(store, &destination); /* an error leaves `committed` false */
         if (destination.warning[0])
             memcpy(sender->warning, destination.warning, sizeof(destination.warning));
         if (!destination.committed || destination.unreplicated)
@@ -314,7 +316,7 @@ static void report_outcome(runner *self)
         const bool schedules_need_round =
             jobq__schedules_report(txn, self->ticks, params->on_skip, params->user_data);
 
-        if (schedules_need_round)
+        if (schedules_need_round) /* to count the runs that the commit has skipped as duplicates */
             params->status.due_at_ms = params->now_ms;
     }
     params->has_skipped_jobs = params->committed && self->round.has_skipped_jobs;

@@ -25,29 +25,27 @@ typedef struct jobq__round_params {
      * up its concurrency limit without running. Jobs below min_priority are therefore not
      * admitted, and those that were are blocked again. */
     uint8_t min_priority;
-    /* The round updates these two, and the caller passes them to its next round for the queue. */
-    int64_t duration_ms; /* of the last round; a slower round needs a longer claim */
-    int failures;        /* consecutive failed rounds, for the backoff */
-
     jobq__skip_listener on_skip; /* called when a schedule skips a run; may be NULL */
     void *user_data;             /* for on_skip */
 
-    /* ---- private ---- */
+    /* ---- input and output: pass these on to the queue's next round ---- */
 
-    /* If a job in queue A belongs to a batch in queue B, A's round sends B a message when the job
-     * ends. It then runs a nested round for B, which may have no worker. */
-    struct jobq__round_params *sender; /* the round that has started this one, or NULL */
-    int nested_rounds;                 /* how many this one has started, directly or not */
+    int64_t duration_ms; /* of the last round; a slower round needs a longer claim */
+    int failures;        /* consecutive failed rounds, for the backoff */
 
     /* ---- output ---- */
 
-    bool unfinished;   /* the round left work that could be done now, here or in another queue */
-    bool committed;    /* false after an error, or if another process had the claim or took it */
-    bool unreplicated; /* replicas have not confirmed the commit; implies `unfinished` */
-    /* A round also completes pushes and signals that applications have made in their own database
-     * transactions (deferred.h). This is set if it could not, because a job's row is locked. The
-     * caller should wait for JOBQ__LOCK_RETRY_MS, although `status` says that a round is due. */
-    bool found_locked_job;
+    bool committed;  /* false after an error, or if another process had the claim or took it */
+    bool unfinished; /* the round left work that could be done now, here or in another queue */
+    /* Counts the jobs that were admitted, pushed or woken, and the messages to other queues. Unless
+     * it is 0, a new fetch may find work. */
+    size_t added;
+    int64_t now_ms;           /* the store's clock */
+    jobq_queue_status status; /* says when the next round is due; set only if `committed` */
+    char warning[1024];       /* a problem that should be logged, or "" */
+
+    /* ---- output about limits, if `committed` ---- */
+
     /* A round examines a limited number of blocked jobs. This one has skipped some that a limit
      * holds back or that were deleted, so the next round may find a job to admit behind them. */
     bool has_skipped_jobs;
@@ -55,15 +53,23 @@ typedef struct jobq__round_params {
      * it has prefetched. Jobs of a group, such as a customer, do not count, because groups take
      * turns. */
     uint8_t admitted_priority;
-    /* Counts the jobs that were admitted, pushed or woken, and the messages to other queues. Unless
-     * it is 0, a new fetch may find work. */
-    size_t added;
-    int64_t now_ms;           /* the store's clock */
-    jobq_queue_status status; /* says when the next round is due; set only if `committed` */
 
+    /* ---- output about obstacles and errors ---- */
+
+    bool unreplicated; /* replicas have not confirmed the commit; implies `unfinished` */
+    /* A round also completes pushes and signals that applications have made in their own database
+     * transactions (deferred.h). This is set if it could not, because a job's row is locked. The
+     * caller should wait for JOBQ__LOCK_RETRY_MS, although `status` says that a round is due. */
+    bool found_locked_job;
+    bool is_backoff_shared; /* the queue stays claimed for backoff_ms, so all processes wait */
     int64_t backoff_ms;     /* after an error: how long to wait before the queue's next round */
-    bool is_backoff_shared; /* the queue stays claimed for that time, so all processes wait */
-    char warning[1024];     /* a problem that should be logged, or "" */
+
+    /* ---- private ---- */
+
+    /* If a job in queue A belongs to a batch in queue B, A's round sends B a message when the job
+     * ends. It then runs a nested round for B, which may have no worker. */
+    struct jobq__round_params *sender; /* the round that has started this one, or NULL */
+    int nested_rounds;                 /* how many this one has started, directly or not */
 } jobq__round_params;
 
 /* Runs one round, which does a bounded amount of work. A timer or event that makes the round fail

@@ -44,6 +44,8 @@ static void load_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
+    /* An event is either news about a member, such as "done", or a request, such as "cancel the
+     * flow". The types of requests start at CHUNK (format/event.h). */
     const bool is_request = event->type >= JOBQ__FLOW_EVENT_CHUNK;
 
     if (flow->summary.is_discarded) /* the flow was damaged or is being erased */
@@ -61,7 +63,7 @@ static void dispatch_event(jobq__flow_updater *updater, const jobq__pending_flow
 {
     jobq__loaded_flow *flow = pending->flow;
 
-    if (!flow)
+    if (!flow) /* the event does not change a flow that this queue stores */
         jobq__updater_route_event(updater, &pending->event);
     else if (flow->is_unreadable)
         jobq__flow_report_damage(updater, flow, "its count of members");
@@ -79,8 +81,9 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
      * producer (is_sealed), as the successor of a done member (notifying), or as a retry. */
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->dead_to_retry <= 0;
+    const int64_t member_count = summary->created + summary->added;
     /* Members that were skipped because their data was erased do not make the flow fail. */
-    const bool is_complete = summary->done + summary->skipped >= summary->created + summary->added;
+    const bool is_complete = summary->done + summary->skipped >= member_count;
 
     if (!jobq__flow_is_stopped(summary)) {
         if (is_finished)
@@ -94,12 +97,14 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         return;
     }
 
-    /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
-    if (summary->finished_at_ms == 0 && summary->parent.p)
-        jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
-                         updater->txn->now_ms);
-    if (summary->finished_at_ms == 0)
+    if (summary->finished_at_ms == 0) { /* it has finished in this round */
+        /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
+        if (summary->parent.p)
+            jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
+                             updater->txn->now_ms);
         summary->finished_at_ms = updater->txn->now_ms;
+    }
+    /* A callback that was triggered before does not run again. */
     if (summary->state == JOBQ_FLOW_DONE)
         jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_THEN);
     jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_FINALLY);

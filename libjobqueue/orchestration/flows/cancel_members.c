@@ -90,7 +90,9 @@ void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_su
                               .data = encode_cancellation(updater->txn, &progress)};
     jobq_slice queues = summary->queues;
 
-    while (jobq__flow_has_active_members(summary) && jobq__flow_next_queue(&queues, &event.to))
+    if (!jobq__flow_has_active_members(summary))
+        return;
+    while (jobq__flow_next_queue(&queues, &event.to))
         jobq__updater_route_event(updater, &event);
 }
 
@@ -101,20 +103,25 @@ static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, encode_cancellation(txn, progress)});
 }
 
+/* Returns the index of the member at progress->position. Added members have their own range. */
+static int64_t current_index(const cancellation *progress)
+{
+    const int64_t wrapped = progress->position % (progress->created + progress->added);
+
+    if (wrapped < progress->created)
+        return wrapped;
+    return JOBQ__FIRST_ADDED_INDEX + wrapped - progress->created;
+}
+
 /* Cancels the member at progress->position, if this queue has it. Child jobs are kept as dead jobs
  * instead of being deleted, because a retried parent runs them again. */
 static void cancel_member(jobq__txn *txn, const cancellation *progress)
 {
-    const int64_t position = progress->position % (progress->created + progress->added);
-    /* Added members have their own range of indexes. */
-    const int64_t index = position < progress->created
-                              ? position
-                              : JOBQ__FIRST_ADDED_INDEX + position - progress->created;
     char id[JOBQ__MEMBER_ID_SIZE];
     jobq__cancelled_job job;
     int rc;
 
-    jobq__member_id(progress->flow, index, txn->queue, id);
+    jobq__member_id(progress->flow, current_index(progress), txn->queue, id);
     /* This takes effect at once, outside `txn`. If `txn` then fails to save the position, the job
      * is cancelled a second time, which does no harm. */
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), progress->is_hard,
@@ -136,6 +143,16 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
         jobq__txn_fail(txn, rc); /* does nothing unless rc is an error */
 }
 
+/* Returns false if the queue of `txn` does not store the flow's state. */
+static bool has_resumed_or_ended(jobq__txn *txn, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, flow, &summary))
+        return false;
+    return !jobq__flow_is_stopped(&summary) || !jobq__flow_has_active_members(&summary);
+}
+
 /* Whether the cancellation can end early, because the flow is running again or has no members left.
  *
  * Only one queue stores the flow's state. The other queues find none, and simply try all ids. That
@@ -143,14 +160,14 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
  * must no longer be cancelled. Their flow's state is therefore read from the parent's queue. */
 static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
 {
-    jobq__flow_summary summary;
-    jobq__txn parent_txn = {0};
-    jobq__txn *reader = progress->parent_queue.p ? &parent_txn : txn;
-    bool result = false;
+    jobq__txn parent_txn;
+    bool result;
+
+    if (!progress->parent_queue.p)
+        return has_resumed_or_ended(txn, progress->flow);
 
     jobq__txn_init(&parent_txn, txn->store, progress->parent_queue);
-    if (jobq__flow_summary_get(reader, progress->flow, &summary))
-        result = !jobq__flow_is_stopped(&summary) || !jobq__flow_has_active_members(&summary);
+    result = has_resumed_or_ended(&parent_txn, progress->flow);
     jobq__txn_fail(txn, parent_txn.error);
     jobq__txn_free(&parent_txn);
     return result;

@@ -41,9 +41,11 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
     outcome.child_id = jobq__decode_text(in);
     outcome.error_class = jobq__decode_text(in);
     outcome.error_message = jobq__decode_text(in);
-    in->failed |=
-        outcome.state > JOBQ_STEP_FAILED || format > JOBQ_FORMAT_JSON ||
-        (outcome.state == JOBQ_STEP_FAILED && (!outcome.error_class || !outcome.error_message));
+
+    if (outcome.state > JOBQ_STEP_FAILED || format > JOBQ_FORMAT_JSON) /* above the highest value */
+        in->failed = true;
+    if (outcome.state == JOBQ_STEP_FAILED && (!outcome.error_class || !outcome.error_message))
+        in->failed = true;
     return outcome;
 }
 
@@ -115,18 +117,20 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
 {
     const jobq_slice key = jobq__member_failure_key(txn, summary->id, event->index);
     const jobq_slice child_queue = event->data;
-    jobq_step outcome = failure("deleted", "the job was deleted");
+    jobq_step outcome;
     jobq_batch found = {0};
     int rc = 0;
 
     if (event->type == JOBQ_JOB_EVENT_DEAD && !txn->error)
         rc = jobq__store_find(txn->store, child_queue, event->job_id, &found);
-    if (rc >= 0 && found.first && found.first->state == JOBQ_DEAD) {
+    if (rc >= 0 && found.first && found.first->state == JOBQ_DEAD)
         outcome = failure_of_dead_job(txn, summary, found.first);
-    } else if (rc < 0 && rc != JOBQ_ENOTFOUND) {
+    else if (rc < 0 && rc != JOBQ_ENOTFOUND)
         outcome = failure("unknown", "the dead job could not be read");
-    }
+    else
+        outcome = failure("deleted", "the job was deleted");
 
+    /* A failed read was handled above, but an error of the transaction must keep its message. */
     if (!txn->error)
         jobq__error_clear();
     jobq__child_outcome_encode(jobq__txn_encoder(txn), &outcome);
@@ -155,9 +159,9 @@ static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
     return jobq__member_result_get(txn, result_key(txn, flow, index));
 }
 
-static bool is_text(jobq_slice stored, const char *text)
+static bool is_marker(jobq_slice stored, const char *marker)
 {
-    return jobq__slice_equal(stored, jobq__slice_text(text));
+    return jobq__slice_equal(stored, jobq__slice_text(marker));
 }
 
 /* Reads what jobq__child_failure_store has saved. */
@@ -181,9 +185,9 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
     const jobq_step running = {.state = JOBQ_STEP_RUNNING};
     jobq__stored_result result;
 
-    if (is_text(stored, JOBQ__RESULT_OF_ERASED))
+    if (is_marker(stored, JOBQ__RESULT_OF_ERASED))
         return failure("deleted", "the job was deleted");
-    if (is_text(stored, JOBQ__RESULT_OF_FAILED))
+    if (is_marker(stored, JOBQ__RESULT_OF_FAILED))
         return summary->is_withdrawn ? running : read_failure(txn, summary->id, index);
     if (!stored.p) {
         if (summary->is_withdrawn || summary->finished_at_ms <= 0)
@@ -207,14 +211,14 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
     for (int64_t i = 0; i < summary->created; i++)
         jobq__txn_prefetch(txn, result_key(txn, summary->id, i));
     for (int64_t i = 0; i < summary->created; i++)
-        if (is_text(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
+        if (is_marker(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
             jobq__txn_prefetch(txn, jobq__member_failure_key(txn, summary->id, i));
     for (int64_t i = 0; i < summary->created; i++) {
         const jobq_step outcome = read_outcome(txn, summary, i);
 
         jobq__child_outcome_encode(out, &outcome);
     }
-    jobq__record_seal(out, 0);
+    jobq__record_seal(out, /* start */ 0);
     if (out->failed)
         jobq__txn_fail(txn, jobq__error_nomem());
 }

@@ -17,6 +17,7 @@
 #include "payload/header.h"
 #include "util/error.h"
 
+/* The error must fit into the field in which the API returns it. */
 enum { ERROR_SIZE = sizeof(((jobq_flow_status *)NULL)->failed_error) };
 
 /* Returns the job's last error as "Class: message", cut to ERROR_SIZE. Without an error, it returns
@@ -57,7 +58,7 @@ static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_re
  * dead job, this reads the name and error from the store, and stores the job's description. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
-    /* The key identifies the job within its flow. */
+    /* The key is the job's label within its flow, such as "resize", or by default its index. */
     const jobq_slice key =
         event->key.p ? event->key : jobq__member_default_label(txn, event->index);
     jobq__flow_failure failure = {

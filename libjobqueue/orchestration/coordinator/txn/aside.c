@@ -20,12 +20,13 @@ static jobq_slice encode_input(jobq__txn *txn, const jobq__input *input)
     const jobq_slice strings[] = {input->problem, input->timer.key, input->timer.value,
                                   entry->group,   entry->id,        entry->header,
                                   entry->data};
-    const uint8_t bytes[] = {input->is_unreadable, entry->kind,  entry->old_admission,
-                             entry->new_admission, entry->event, entry->reason};
+    const uint8_t bytes[] = {entry->kind, entry->old_admission, entry->new_admission, entry->event,
+                             entry->reason};
     jobq__buf *out = jobq__txn_encoder(txn);
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         jobq__encode_bytes(out, strings[i]);
+    jobq__buf_addc(out, (char)input->is_unreadable);
     jobq__buf_add(out, bytes, sizeof(bytes));
     jobq__encode_int(out, entry->count);
     jobq__encode_int(out, entry->mark);
@@ -86,6 +87,8 @@ static jobq_kv_range aside_range(jobq__txn *txn, size_t limit)
                                   limit);
 }
 
+/* Reads the page of inputs that starts at the key `cursor`, and returns their number. A NULL cursor
+ * selects the first page. *next_out is the next page's cursor, or NULL after the last page. */
 size_t jobq__aside_read(jobq__txn *txn, jobq_slice cursor, jobq__input *inputs_out,
                         jobq_slice *next_out)
 {

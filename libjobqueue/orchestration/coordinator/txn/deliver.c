@@ -8,6 +8,8 @@
  * 2. Have the destination process them now (delivery->process), because it may have no worker.
  * 3. Delete the messages from the outbox. If step 2 could not finish, an empty message is left as a
  *    reminder. It is never delivered, but makes the sender's later rounds repeat step 2.
+ *
+ * If any of this is left for a later round, delivery->unfinished is set.
  */
 #include "orchestration/coordinator/txn/deliver.h"
 
@@ -29,7 +31,7 @@ static int append_messages(const jobq__txn *source, jobq__outbox_delivery *deliv
                            const jobq_kv *messages, size_t count)
 {
     jobq__txn txn;
-    int rc = 0;
+    int appended, rc = 0;
 
     jobq__txn_init(&txn, source->store, destination_of(messages));
     if (txn.queue.n == 0)
@@ -37,6 +39,8 @@ static int append_messages(const jobq__txn *source, jobq__outbox_delivery *deliv
     for (size_t i = 0; i < count; i++)
         if (messages[i].value.n > 0) /* an empty message is only a reminder */
             jobq__txn_append(&txn, messages[i].value);
+
+    /* Wait for replicas, because the sender will delete its copies. */
     txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
     txn.commit.helps_to_drain = true; /* a store that is out of memory should still accept it */
     if (rc == 0 && txn.commit.message_count > 0)
@@ -47,11 +51,14 @@ static int append_messages(const jobq__txn *source, jobq__outbox_delivery *deliv
             "cannot advance the flows of queue \"%.*s\" into queue \"%s\", will try again: %s",
             (int)source->queue.n, (const char *)source->queue.p, (const char *)txn.queue.p,
             jobq_error_message(jobq_error_last()));
+
+    appended = rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
     jobq__txn_free(&txn);
-    return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
+    return appended;
 }
 
-/* Delivers the messages for one destination, and adds their removal to `cleanup`. */
+/* Delivers the messages for one destination, and adds their removal to `cleanup`, a transaction on
+ * the sending queue. */
 static void deliver_to(jobq__txn *cleanup, jobq__outbox_delivery *delivery, const jobq_kv *messages,
                        size_t count)
 {

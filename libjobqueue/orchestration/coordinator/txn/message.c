@@ -57,6 +57,7 @@ static message decode_message(jobq__decoder in)
     return decoded;
 }
 
+/* ../journal.c has already verified and removed the checksum of an entry. */
 static message message_of(const jobq_journal_entry *entry)
 {
     return entry->kind == JOBQ_JOURNAL_MESSAGE ? decode_message(jobq__decoder_of(entry->data))
@@ -72,6 +73,7 @@ void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn)
                          jobq__event_list_pack(txn, list, jobq__slice(NULL, 0), /* number */ 0));
 }
 
+/* `packed` is a result of jobq__event_list_pack, with its checksum. Returns 0 if it is damaged. */
 int64_t jobq__message_age_ms(jobq_slice packed, int64_t now_ms)
 {
     const message decoded = decode_message(jobq__record_open(packed));
@@ -84,7 +86,8 @@ size_t jobq__message_event_count(const jobq_journal_entry *entry)
     return (size_t)message_of(entry).count;
 }
 
-/* Adds the counter that jobq__message_receive will need to the transaction's next read. */
+/* jobq__message_receive needs the numbers that were already received from the sender. This adds
+ * them to the transaction's next read. */
 void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     const message decoded = message_of(entry);

@@ -125,6 +125,7 @@ jobq_slice jobq__outbox_destination_of(jobq_slice key)
     const char *name = (const char *)key.p + 1;
     const size_t length = key.n > OTHER_BYTES ? key.n - OTHER_BYTES : 0;
 
+    /* The first NUL must be the one that ends the name. */
     if (length == 0 || memchr(name, '\0', length + 1) != name + length)
         return jobq__slice_text("");
     return jobq__slice(name, length);

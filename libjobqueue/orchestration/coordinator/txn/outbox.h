@@ -11,7 +11,10 @@
  * 2. The worker then appends the message to B's journal. After a crash, this may happen twice.
  * 3. B ignores the numbers that it has seen.
  *
- * All events belong to flows (chains, batches and graphs). They are opaque here (flows/format.h).
+ * This file is step 1. deliver.h is step 2, and message.h has step 3.
+ *
+ * All events belong to flows (chains, batches and graphs). They are opaque here
+ * (flows/format/event.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H

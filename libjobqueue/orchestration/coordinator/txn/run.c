@@ -23,6 +23,10 @@ enum {
     MAX_PAUSE_MS = 16   /* the longest sleep between two tries */
 };
 
+/* The result of a try that must be repeated. The store returns this code both for a lost claim and
+ * for a failed compare-and-swap. */
+enum { CONFLICT = JOBQ_COMMIT_CLAIM_LOST };
+
 /* Releases the claim of a failed transaction with an empty commit. Every commit stores the queue's
  * flags and wake_at_ms (when its next timer is due), so this one passes them back unchanged. */
 static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
@@ -40,8 +44,7 @@ static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
 }
 
 /* Commits, or releases the claim if the changes cannot be applied. `claim_read` is the read that
- * took the claim. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST, which here stands for any
- * conflict after which the transaction should be repeated. */
+ * took the claim. Returns 0, an error code, or CONFLICT. */
 static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
 {
     bool may_have_failed_condition;
@@ -57,20 +60,19 @@ static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
     /* The commit has met a locked database row, and was told not to wait for it. */
     if (rc == JOBQ_EBUSY && txn->commit.no_wait) {
         jobq__error_clear();
-        rc = JOBQ_COMMIT_CLAIM_LOST;
+        rc = CONFLICT;
     }
 
     /* A commit can have the condition that one key still has an `expected` value. If that key is
-     * locked or has changed, the result is CLAIM_LOST although this process still has the claim.
+     * locked or has changed, the result is CONFLICT although this process still has the claim.
      * The claim also remains if the commit was rejected because the queue is full. */
-    may_have_failed_condition = rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p;
+    may_have_failed_condition = rc == CONFLICT && txn->commit.expected.key.p;
     if (may_have_failed_condition || txn->commit.result == JOBQ_EFULL)
         release_claim(txn, claim_read);
     return rc;
 }
 
-/* Takes the claim, calls `change` and commits. Returns 0, an error code, or JOBQ_COMMIT_CLAIM_LOST
- * for any conflict with another process, after which the caller should try again. */
+/* Takes the claim, calls `change` and commits. Returns 0, an error code, or CONFLICT. */
 static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void *),
                     void *user_data)
 {
@@ -79,7 +81,7 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     const int64_t old_wake_at_ms = txn->wake_at_ms;
 
     if (claimed <= 0)
-        return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
+        return claimed < 0 ? claimed : CONFLICT;
     change(txn, user_data);
 
     /* Suppose that `change` has added a schedule that is due in a minute. An idle worker may not
@@ -105,7 +107,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
         jobq__txn_init(&txn, store, queue);
         rc = run_once(&txn, force, change, user_data);
         jobq__txn_free(&txn);
-        if (rc != JOBQ_COMMIT_CLAIM_LOST)
+        if (rc != CONFLICT)
             return rc;
         /* Two slow callers could take the claim from each other forever. Each therefore doubles its
          * total wait before it uses force again. */

@@ -26,7 +26,7 @@ static bool decode_counter(jobq_slice value, counter *out)
     out->last = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->missing_count = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->missing_list = jobq__decode_rest(&in);
-    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE; /* an absent value gives zeros */
 }
 
 /* Returns zeros if the key does not exist. Fails the transaction if the counter is unreadable. The
@@ -64,7 +64,8 @@ static bool is_missing(const counter *received, int64_t number)
 }
 
 /* Returns the new missing_list once `number` has arrived: the old list without `number`, followed
- * by any numbers between received->last and `number`. */
+ * by any numbers between received->last and `number`. A number that does not fit into the list is
+ * forgotten, and counts as a duplicate if it arrives later. */
 static jobq_slice missing_after_arrival(jobq__txn *txn, const counter *received, int64_t number)
 {
     jobq__buf *missing = jobq__txn_encoder(txn);
@@ -76,6 +77,7 @@ static jobq_slice missing_after_arrival(jobq__txn *txn, const counter *received,
             jobq__encode_int(missing, skipped_earlier);
     }
 
+    /* The bound on `n` keeps the loop short after a huge gap. */
     for (int64_t n = received->last + 1; n < number && n <= received->last + MAX_LISTED; n++)
         if (missing->n / NUMBER_SIZE < MAX_LISTED)
             jobq__encode_int(missing, n);

@@ -26,19 +26,22 @@
 
 #include "driver/codec.h"
 
-/* The first byte of every key, which says what its value is. The kinds that are marked "store-wide"
- * exist only in the map of one internal queue (index.h). */
+/* The first byte of every key, which says what its value is. */
 typedef enum {
-    JOBQ__KEY_COPY = '!',             /* store-wide: `jobqueue copy` is unfinished; sorts first */
-    JOBQ__KEY_TIMER = 't',            /* a time at which a round must run (timers.h) */
-    JOBQ__KEY_ARRIVAL_CURSOR = 'a',   /* where rounds continue to read about newly waiting jobs */
-    JOBQ__KEY_FAILURE = 'E',          /* the error of the queue's last round */
-    JOBQ__KEY_ASIDE = 'x',            /* a timer or event that could not be processed (aside.h) */
-    JOBQ__KEY_ASIDE_RETRY = 'X',      /* when those are tried again */
-    JOBQ__KEY_BATCH = 'B',            /* store-wide: a batch that a framework has cancelled */
-    JOBQ__KEY_RESTART = 'w',          /* store-wide: a request to restart some workers */
-    JOBQ__KEY_LONG_WAIT = 'W',        /* store-wide: when a slow queue was last reported */
-    JOBQ__KEY_EXTERNAL_RECORDS = 'e', /* store-wide: job data that a framework keeps elsewhere */
+    /* For the whole store. These exist only in the map of one internal queue (index.h). */
+    JOBQ__KEY_COPY = '!',              /* `jobqueue copy` is unfinished; sorts first */
+    JOBQ__KEY_BATCH = 'B',             /* a batch that a framework has cancelled */
+    JOBQ__KEY_RESTART = 'w',           /* a request to restart some workers */
+    JOBQ__KEY_LONG_WAIT = 'W',         /* when a slow queue was last reported */
+    JOBQ__KEY_EXTERNAL_RECORDS = 'e',  /* job data that a framework keeps elsewhere */
+    JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* which queue has a schedule */
+
+    /* Rounds */
+    JOBQ__KEY_TIMER = 't',          /* a time at which a round must run (timers.h) */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* where rounds continue to read about newly waiting jobs */
+    JOBQ__KEY_FAILURE = 'E',        /* the error of the queue's last round */
+    JOBQ__KEY_ASIDE = 'x',          /* a timer or event that could not be processed (aside.h) */
+    JOBQ__KEY_ASIDE_RETRY = 'X',    /* when those are tried again */
 
     /* limits/. A group is a set of jobs that share limits, such as those of one customer. */
     JOBQ__KEY_GROUP = 'g',        /* a group's use of its limits */
@@ -49,9 +52,8 @@ typedef enum {
     JOBQ__KEY_SHARED_RULES = 'L', /* all other limits that are set in the queue */
 
     /* schedules/ */
-    JOBQ__KEY_SCHEDULE = 's',          /* a schedule and its next run */
-    JOBQ__KEY_SCHEDULE_CLOCK = 'S',    /* the time of the last write, to detect a clock change */
-    JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* store-wide: which queue has a schedule */
+    JOBQ__KEY_SCHEDULE = 's',       /* a schedule and its next run */
+    JOBQ__KEY_SCHEDULE_CLOCK = 'S', /* the time of the last write, to detect a clock change */
 
     /* flows/ */
     JOBQ__KEY_FLOW = 'f',            /* a flow's state and counts */
@@ -76,7 +78,7 @@ typedef struct {
     /* Set when the claim is taken, and stored by the commit: */
     uint8_t flags;      /* the queue's JOBQ_QUEUE_* flags */
     int64_t wake_at_ms; /* when the next round is due; 0 = never */
-    /* The commit so far. Callers may read it, and set these fields:
+    /* The commit so far. Callers may read it, and set its options (driver/interface/kv.h), such as:
      *
      *     must_fit  change nothing if the pushed jobs would exceed the queue's capacity
      *     no_wait   fail with JOBQ_EBUSY instead of waiting for a locked database row

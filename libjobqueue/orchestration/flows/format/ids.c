@@ -11,7 +11,10 @@
  *     member:            the same digits        | tag of the member's queue | number + 1 + index
  *
  * A tag is a hash of a queue's name, and the number has 32 bits. The 1 keeps the first member's
- * id from ending like that of the flow.
+ * id from ending like that of the flow. With the tags aaaa and bbbb, for example:
+ *
+ *     flow:      flow~01912d68-783e-7a03-8467-aaaa00000100
+ *     member 2:       01912d68-783e-7a03-8467-bbbb00000103
  */
 #include "orchestration/flows/format/ids.h"
 
@@ -24,13 +27,20 @@
 #include "util/str.h"
 
 enum { NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };
+enum { TIME_LENGTH = 13 }; /* "01912d68-783e" is the Unix time in milliseconds */
+
+/* The mask keeps an invalid digit, which gives -1, within four bits. */
+static uint32_t digit_value(char c)
+{
+    return (uint32_t)jobq__hex_digit(c) & 0xf;
+}
 
 static uint32_t number_of(const char *uuid)
 {
     uint32_t number = 0;
 
     for (int i = NUMBER_OFFSET; i < JOBQ__TAGGED_ID_LENGTH; i++)
-        number = number << 4 | ((uint32_t)jobq__hex_digit(uuid[i]) & 15);
+        number = number << 4 | digit_value(uuid[i]);
     return number;
 }
 
@@ -43,12 +53,12 @@ void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
 
 int64_t jobq__flow_id_time_ms(jobq_slice flow)
 {
+    const char *uuid = jobq__flow_uuid(flow);
     int64_t ms = 0;
 
-    /* The first 12 hexadecimal digits of the UUID are the Unix time in milliseconds. */
-    for (size_t i = 0; i < sizeof("00000000-0000") - 1; i++)
-        if (jobq__flow_uuid(flow)[i] != '-')
-            ms = ms << 4 | ((uint32_t)jobq__hex_digit(jobq__flow_uuid(flow)[i]) & 15);
+    for (size_t i = 0; i < TIME_LENGTH; i++)
+        if (uuid[i] != '-')
+            ms = ms << 4 | digit_value(uuid[i]);
     return ms;
 }
 

@@ -27,40 +27,42 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
 /* All other keys of a flow start with this prefix. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 
-/* One of these bytes follows the prefix. If the record is about one member, that
- * member's index, id or label comes last. */
+/* One of these bytes follows the prefix. If the record is about one member, that member's index, id
+ * or label comes last. The functions below build and describe these keys, in the same order. */
 enum {
-    JOBQ__DATA_NODE = 'n', /* a job that waits for other members (node.h) */
+    JOBQ__DATA_NODE = 'n',
     JOBQ__DATA_UNMET_DEPENDENCIES = 'u',
-    JOBQ__DATA_DEAD_JOB = 'd',      /* exists while a member is dead */
-    JOBQ__DATA_CHILD_FAILURE = 'e', /* a member's error, if a parent job waits for the flow */
-    JOBQ__DATA_PARENT = 'p',        /* that parent's name, tags and arguments */
-    JOBQ__DATA_FIRST_FAILURE = 'f', /* the name, tags and arguments of the first failed member */
+    JOBQ__DATA_DEAD_JOB = 'd',
+    JOBQ__DATA_CHILD_FAILURE = 'e',
+    JOBQ__DATA_PARENT = 'p',
+    JOBQ__DATA_FIRST_FAILURE = 'f',
     JOBQ__DATA_RESULT = 'r',
-    JOBQ__DATA_OUTLINE = 'o' /* the list of members, for display */
+    JOBQ__DATA_OUTLINE = 'o'
 };
 
+/* A "node" has a job that is not enqueued yet, because it waits for other members (node.h). */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* The number of members for which the member `index` still waits. */
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+
 /* A marker that exists while a job is dead (has failed for good or was cancelled). Its value is "c"
  * if the summary counts the job in `cancelled`, and otherwise empty. An absent `job_id` gives the
  * common prefix of these keys. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
-/* The key of a failed member's error, which is kept if a job waits for the flow as its parent. */
+/* A failed member's error. It is kept if the flow has a "parent", a job that waits for it. */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 
-/* The key of the number of members for which the member `index` still waits. */
-jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-
-/* The key of a member's result. If `custom_label` is absent, the default for `index` is used. */
-jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
-                                   int64_t index);
-
-/* The keys of two job descriptions that are kept for erasing a person's data (job_copy.h). */
+/* The name, tags and arguments of the parent, and of the first failed member. They let "erase all
+ * jobs tagged customer:7" find the flow's data after those jobs are gone (job_copy.h). */
 jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow);
 
-/* The list of members is stored in pages. This returns the key of the page for the member
- * `index`. */
+/* A member's result. It is stored under the application's label for the member, such as "resize".
+ * If `custom_label` is absent, the label is derived from `index`. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
+                                   int64_t index);
+
+/* The "outline" lists the members for display. This is its page with the member `index`. */
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 enum { JOBQ__OUTLINE_PAGE = 64 }; /* members per page */
 

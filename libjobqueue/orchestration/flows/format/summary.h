@@ -24,23 +24,31 @@ typedef struct {
     jobq_slice queues; /* the queues of all members, each followed by a newline */
     jobq_slice parent; /* the id of the job that waits for this flow, or absent */
     jobq__flow_failure failure;
-    /* From here on, all fields are int64_t, because summary.c stores them as an array. */
+
+    /* From here on, all fields are int64_t, because summary.c stores them as an array. Their order
+     * is part of the stored format. */
     int64_t kind, state; /* jobq_flow_kind, jobq_flow_state */
     /* Whether the member in `failure` is still failed. If that member is retried, this flag is
      * cleared but `failure` is kept, because the `catch` callback may not have read it yet. */
     int64_t has_failure;
+
+    /* Options: */
     int64_t cancels_on_failure; /* the first failure cancels the flow */
     int64_t keep_for_ms;        /* how long the finished flow is retained */
     int64_t keep_dead_ms;       /* how long cancelled members are retained */
-    int64_t cancels_hard;       /* the cancellation also interrupts running members */
-    int64_t is_discarded;       /* the flow ignores events: it was unreadable or is being erased */
-    int64_t is_sealed;          /* the producer will store no more members */
 
-    /* Numbers of jobs. The flow has created + added members in total. */
+    /* Flags that are set during the flow's life: */
+    int64_t cancels_hard; /* the cancellation also interrupts running members */
+    int64_t is_discarded; /* the flow ignores events: it was unreadable or is being erased */
+    int64_t is_sealed;    /* the producer will store no more members */
+
+    /* Numbers of jobs. The flow has created + added members in total. A started member ends as
+     * done, failed or skipped. */
     int64_t created; /* members that the producer has stored */
     int64_t added;   /* members that running members have added */
     int64_t started; /* members that have been enqueued, including those that have ended */
-    int64_t done, failed;
+    int64_t done;
+    int64_t failed;         /* members that have died or were deleted, and were not retried */
     int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
     int64_t dead;           /* the members and callbacks that are dead jobs now */
     int64_t notifying;      /* done members whose dependents are yet to be told (node.h) */
@@ -50,10 +58,13 @@ typedef struct {
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS];
     int64_t triggered_callbacks; /* bit (1 << kind) is set once that callback has become due */
 
-    int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
-    int64_t changed_at_ms; /* when advance.c last stored the summary; 0 = never */
+    int64_t created_at_ms;
+    int64_t last_chunk_at_ms; /* if no chunk follows for long, an unsealed flow is "abandoned" */
+    int64_t finished_at_ms;   /* 0 while the flow is unfinished */
+    int64_t expires_at_ms;    /* when it is to be deleted; 0 = not scheduled */
+    int64_t changed_at_ms;    /* when advance.c last stored the summary; 0 = never */
 
-    /* The next five fields are for a "parent", a job that has started the members as its children
+    /* The remaining fields are for a "parent", a job that has started the members as its children
      * and waits for them. If it stops waiting, it "withdraws" the flow, which cancels the members.
      * If it is retried, it "reopens" the flow, which retries the dead members. */
     int64_t is_withdrawn;  /* the parent no longer waits for the members */
@@ -61,8 +72,9 @@ typedef struct {
     int64_t result_bytes;  /* the size of those results and errors so far */
     int64_t generation;    /* how often the parent has reopened the flow */
     int64_t dead_to_retry; /* after a reopening: dead members that have yet to be retried */
-
-    int64_t cancelled; /* those in `dead` that were cancelled, other than by a withdrawal */
+    /* Those in `dead` that were cancelled, other than by a withdrawal. A reopening leaves them
+     * dead. They are counted even if the flow has no parent. */
+    int64_t cancelled;
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -86,7 +98,8 @@ bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
  * delayed member becomes due. */
 #define JOBQ__KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
-/* Maps a position from 0 to created + added - 1 to an index. The producer's members come first. */
+/* For looping over all members, whose indexes have a gap between the created and the added ones
+ * (ids.h). Maps a position from 0 to created + added - 1 to an index. */
 static inline int64_t jobq__member_index_at(const jobq__flow_summary *summary, int64_t position)
 {
     return position < summary->created ? position
@@ -105,7 +118,7 @@ static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summa
     return summary->started > summary->done + summary->failed + summary->skipped;
 }
 
-/* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
+/* A finished flow is deleted after keep_for_ms, unless one of its jobs may still need it. */
 static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
 {
     return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0 &&
