@@ -17,13 +17,22 @@
 --- @include "includes/locate"
 --- @include "includes/records"
 
-local queue, id, report_ms = KEYS[1], ARGV[1], ARGV[2]
+local queue = KEYS[1]
+local id = ARGV[1]
+local flag_ttl_ms = ARGV[2]
 
 local location = locate(queue, id)
-local record = location == IN_RECORDS and read_record(queue, id)
-local is_finished = not location or (record and (record.is_corrupt or not is_waiting(record)))
+local is_finished = false
+if not location then
+    is_finished = true
+elseif location == IN_RECORDS then
+    local record = read_record(queue, id)
+    is_finished = record and (record.is_corrupt or not is_waiting(record))
+end
+
 local last_event = call('XREVRANGE', queue .. ':finished', '+', '-', 'COUNT', 1)[1]
+local last_event_id = last_event and last_event[1] or '0-0'
 
 allow_writes_at_maxmemory(queue)
-call('SET', queue .. ':has_waiters', 1, 'PX', report_ms)
-return {is_finished and 1 or 0, location or '', last_event and last_event[1] or '0-0'}
+call('SET', queue .. ':has_waiters', 1, 'PX', flag_ttl_ms)
+return {is_finished and 1 or 0, location or '', last_event_id}

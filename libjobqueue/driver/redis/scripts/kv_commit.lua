@@ -41,20 +41,28 @@
 --   - a flat list of the rejected pushes: index (from 0), RDS_PUSH_*, owner of the unique key or ''
 
 --- @include "includes/admit"
+--- @include "includes/arrivals"
 --- @include "includes/base"
 --- @include "includes/commit_pushes"
 --- @include "includes/journal"
+--- @include "includes/key_values"
 --- @include "includes/moves"
 --- @include "includes/notify"
 --- @include "includes/queue_status"
 --- @include "includes/store_ready"
 
--- ---- arguments ----------------------------------------------------------------------------------
-
-local queue, token, wake_at, flags = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 7
+local queue = KEYS[1]
+local token = ARGV[1]
+local wake_at = ARGV[2]
+local flags = ARGV[3]
+local must_fit = ARGV[4] == '1'
+local is_registered = ARGV[5] == '1'
 local helps_to_drain = ARGV[6] == '1'
-local state_key, has_claim, now = queue .. ':coordinator', token ~= '0', current_time()
+local next_arg = 7
+
+local state_key = queue .. ':coordinator'
+local has_claim = token ~= '0'
+local now = current_time()
 
 -- Consumes the next list in ARGV, and returns the positions at which it starts and ends.
 local function next_list()
@@ -67,57 +75,16 @@ local function is_empty(list)
     return list.first > list.last
 end
 
-local writes, deletions, old_entries, arrivals = next_list(), next_list(), next_list(), next_list()
-local messages, pushes, admissions = next_list(), next_list(), next_list()
+local writes = next_list()
+local deletions = next_list()
+local old_entries = next_list()
+local arrivals = next_list()
+local messages = next_list()
+local pushes = next_list()
+local admissions = next_list()
 local new_jobs = read_commit_pushes(pushes.first, pushes.last)
 
--- ---- functions that write -----------------------------------------------------------------------
-
-local function call_with_list(command, suffix, list)
-    call_in_chunks(command, queue .. suffix, ARGV, list.first, list.last)
-end
-
--- Writes and deletes the coordinator's keys. The hash :values holds them, and the sorted set :keys
--- orders them by name (all scores are 0).
-local function write_keys()
-    local members = {}
-    for arg = writes.first, writes.last, 2 do
-        append_all(members, {'0', ARGV[arg]})
-    end
-    call_with_list('HSET', ':values', writes)
-    call_in_chunks('ZADD', queue .. ':keys', members)
-    call_with_list('HDEL', ':values', deletions)
-    call_with_list('ZREM', ':keys', deletions)
-end
-
--- Subtracts the processed arrivals from each group's count, and removes the groups that have none
--- left. More jobs may have arrived since the round read the count. An impossibly large count is
--- corrupt, which the round has already reported, and is removed too.
-local function subtract_arrivals()
-    local max_valid_count = 2 ^ 31
-    local finished_groups = {}
-    for arg = arrivals.first, arrivals.last, 2 do
-        local group, count = ARGV[arg], tonumber(ARGV[arg + 1])
-        local left = call('HINCRBY', queue .. ':arrival_counts', group, 0 - count)
-        if left <= 0 or left > max_valid_count then
-            finished_groups[#finished_groups + 1] = group
-        end
-    end
-    call_in_chunks('HDEL', queue .. ':arrival_counts', finished_groups)
-    call_in_chunks('ZREM', queue .. ':arrivals', finished_groups)
-end
-
--- Releases the claim, and stores the time of the next round and the flags. Zeros are not stored, so
--- that the hash :coordinator disappears if the queue does not need the coordinator.
-local function release_claim()
-    call('HDEL', state_key, 'claim', 'claimed_until', 'wake_at', 'flags')
-    if wake_at ~= '0' or flags ~= '0' then
-        call('HSET', state_key, 'wake_at', wake_at, 'flags', flags)
-    end
-end
-
--- ---- checks -------------------------------------------------------------------------------------
-
+-- Step 1: check everything that can reject the commit.
 local current_token, old_wake_at = unpack(call('HMGET', state_key, 'claim', 'wake_at'))
 if has_claim and current_token ~= token then
     return {now, RDS_COMMIT_CLAIM_LOST}
@@ -127,8 +94,10 @@ end
 
 -- A queue that gets its first data must be added to the store-wide list of queues. It is already in
 -- that list if its key :priorities exists.
-local adds_data = not (is_empty(writes) and is_empty(messages) and is_empty(pushes) and
-    is_empty(admissions))
+local adds_data = not is_empty(writes) or
+    not is_empty(messages) or
+    not is_empty(pushes) or
+    not is_empty(admissions)
 local is_new_queue = adds_data and call('EXISTS', queue .. ':priorities') == 0
 if is_new_queue and IS_CLUSTER and not is_registered then
     return nil
@@ -140,19 +109,25 @@ else
     fail_at_maxmemory(queue)
 end
 
--- ---- the commit ---------------------------------------------------------------------------------
-
+-- Step 2: write.
 if is_new_queue then
     register_with_priorities(queue, '') -- it has no stream yet
 end
 if has_claim then
-    skip_journal_wakeup(queue) -- the end of this script decides whether to wake a worker
-    release_claim()
+    skip_journal_wakeup(queue) -- step 3 decides whether to wake a worker
+
+    -- Release the claim. Zeros are not stored, so that the hash disappears if the queue does not
+    -- need the coordinator.
+    call('HDEL', state_key, 'claim', 'claimed_until', 'wake_at', 'flags')
+    if wake_at ~= '0' or flags ~= '0' then
+        call('HSET', state_key, 'wake_at', wake_at, 'flags', flags)
+    end
 end
 
-write_keys()
-call_with_list('XDEL', ':journal', old_entries)
-subtract_arrivals()
+write_key_values(queue, writes.first, writes.last)
+delete_key_values(queue, deletions.first, deletions.last)
+call_in_chunks('XDEL', queue .. ':journal', ARGV, old_entries.first, old_entries.last)
+subtract_arrivals(queue, arrivals.first, arrivals.last)
 for arg = messages.first, messages.last do
     journal_message(queue, ARGV[arg])
 end
@@ -163,17 +138,15 @@ if ARGV[next_arg] then -- arguments remain after the seven lists
 end
 admit_jobs(queue, now, admissions.first, admissions.last)
 
--- ---- waking a worker ----------------------------------------------------------------------------
-
--- Idle workers expect the next round at the old wake_at. One of them is woken if a round is needed
--- now, or sooner than that, for example because this round has added a schedule.
+-- Step 3: idle workers expect the next round at the old wake_at. Wake one of them if a round is
+-- needed now, or sooner than that, for example because this round has added a schedule.
 local new_flags, due_at, claimed_until = queue_status(queue, now)
-local old_wake_ms, new_wake_ms = tonumber(old_wake_at or 0), tonumber(wake_at)
+local old_wake_ms = tonumber(old_wake_at or 0)
+local new_wake_ms = tonumber(wake_at)
 local is_earlier = new_wake_ms > 0 and (old_wake_ms == 0 or new_wake_ms < old_wake_ms)
-
--- JOBQ_QUEUE_HAS_RUNNABLE means that the limits would allow more blocked jobs to run.
-local needs_round = has_flag(new_flags, JOBQ_QUEUE_HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
-if has_claim and (needs_round or is_earlier) then
+local is_due = due_at > 0 and due_at <= now
+local can_admit_more = has_flag(new_flags, JOBQ_QUEUE_HAS_RUNNABLE)
+if has_claim and (is_earlier or is_due or can_admit_more) then
     wake_worker(queue, 'ready')
 end
 return {now, RDS_COMMIT_OK, new_flags, due_at, claimed_until, rejected_pushes}

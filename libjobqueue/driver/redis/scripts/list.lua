@@ -12,7 +12,7 @@
 --            that wait for another try after a failure
 --   ARGV[3]  page size
 --   ARGV[4]  which parts of each job to return (RDS_FORM_* in ../constants.h)
---   ARGV[5]  cursor of the previous job (see make_cursor), or '' to start
+--   ARGV[5]  cursor of the previous job (see below), or '' to start
 --   ARGV[6]  for blocked jobs, the group (such as a customer) whose limit they wait for ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
@@ -29,17 +29,26 @@
 --- @include "includes/streams"
 
 local state = tonumber(ARGV[2])
+local blocked_group = ARGV[6]
 local page = {
-    queue = KEYS[1], name = ARGV[1], limit = tonumber(ARGV[3]), form = tonumber(ARGV[4]),
-    now = current_time(), infos = {},
+    queue = KEYS[1],
+    name = ARGV[1],
+    limit = tonumber(ARGV[3]),
+    form = tonumber(ARGV[4]),
+    now = current_time(),
+    infos = {}, -- the reply
 }
+
+-- A cursor is "rank.section.position". The position is a job's place in a stream or sorted set.
+-- Ready jobs come from several of those, which rank and section identify; otherwise both are 0.
 local cursor_rank, cursor_section, cursor_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 
 -- Adds a job from the sorted set :retrying to the page, unless its retry is already running. During
 -- its backoff the job is a record. It then moves to a stream, and the hash :ids has its location,
 -- "stream number:entry id".
 local function add_retrying_job(id, position)
-    local cursor, location = make_cursor(0, 0, position), call('HGET', page.queue .. ':ids', id)
+    local cursor = make_cursor(0, 0, position)
+    local location = call('HGET', page.queue .. ':ids', id)
     if not location then
         local record = read_record(page.queue, id)
         if record then
@@ -59,23 +68,31 @@ local function add_retrying_job(id, position)
     end
 end
 
--- Lists the blocked jobs of one group, or of all. A position is a member of :blocked, in
--- hexadecimal digits so that cursors are printable.
+local function to_hex(bytes)
+    return string.format(string.rep('%02x', #bytes), bytes:byte(1, -1))
+end
+
+local function from_hex(text)
+    return (text:gsub('%x%x', function(digits) return string.char(tonumber(digits, 16)) end))
+end
+
+-- Lists the blocked jobs of one group, or of all. The members of the sorted set :blocked are binary
+-- strings that start with the group. A cursor must be printable, so it has one in hexadecimal.
 local function list_blocked(group)
-    local from, to = '-', '+'
+    local from = '-'
+    local to = '+'
     if group ~= '' then
         -- A limit on some jobs of the group "acme" files them under "acme<separator><suffix>". The
         -- range covers these names as well as "acme" itself.
-        from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
+        from = '[' .. group
+        to = '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
-    local after = cursor_position and cursor_position:gsub('%x%x', function(digits)
-        return string.char(tonumber(digits, 16))
-    end)
-    if after and sorts_after(after, group) then
+    local after = cursor_position and from_hex(cursor_position)
+    if after and sorts_after(after, group) then -- ignore a cursor from before the range
         from = '(' .. after
     end
     visit_blocked(page.queue, from, to, page.limit, function(record, id, member)
-        local position = string.format(string.rep('%02x', #member), member:byte(1, -1))
+        local position = to_hex(member)
         add_record_to_page(page, make_cursor(0, 0, position), id, record)
     end)
 end
@@ -91,8 +108,8 @@ elseif state == JOBQ_DELAYED then
 elseif state == JOBQ_RESERVED then
     list_reserved(page, cursor_position)
 elseif state == JOBQ_BLOCKED then
-    list_blocked(ARGV[6])
-else
+    list_blocked(blocked_group)
+else -- JOBQ_DONE
     list_records(page, JOBQ_DONE, {after = cursor_position})
 end
 return page.infos

@@ -19,70 +19,95 @@
 --- @include "includes/records"
 --- @include "includes/sorted_sets"
 
-local MAX_SCANNED, SCAN_SIZE, FIRST_NAME_ARG = 2000, 100, 6
-local reason, min_age = tonumber(ARGV[1]), tonumber(ARGV[2])
-local limit, form, now = tonumber(ARGV[3]), tonumber(ARGV[4]), current_time()
+local MAX_SCANNED = 2000 -- so that a rare reason does not block the server for long
+local MAX_FETCH_SIZE = 100
+local ANY_REASON = 0
+local FIRST_NAME_ARG = 6
+
+local reason = tonumber(ARGV[1])
+local min_age = tonumber(ARGV[2])
+local limit = tonumber(ARGV[3])
+local form = tonumber(ARGV[4])
 local after_time, after_id = ARGV[5]:match('^(%d+)%.(.*)$')
-local newest_allowed = min_age > 0 and now - min_age or NEVER
+local now = current_time()
 
 -- The latest time of death to list. Without a cursor it is now, plus a margin of one second.
+local newest_allowed = min_age > 0 and now - min_age or NEVER
 local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed)
 
--- A source reads one sorted set, newest first. Besides the fields for record_info(), it has:
---
---   id, died_at  its current job; the id is nil after the last
---   page         the ids and times that it has fetched, with the next job at the end
---   unread       the number of members that it has not fetched yet
---   scan_size    the size of its next fetch; small at first, because most queues contribute little
-
--- Moves a source to its next job.
-local function advance(source)
-    if #source.page == 0 and source.unread > 0 then
-        local first, last = math.max(source.unread - source.scan_size, 0), source.unread - 1
-        source.page = call('ZRANGE', source.key, first, last, 'WITHSCORES')
-        source.unread, source.scan_size = first, math.min(2 * source.scan_size, SCAN_SIZE)
-    end
-    source.died_at = tonumber(table.remove(source.page) or 0)
-    source.id = table.remove(source.page)
-end
-
-local function is_newer(a, b)
-    return a.died_at > b.died_at or (a.died_at == b.died_at and sorts_after(a.id, b.id))
-end
-
--- The sorted sets to merge: one per queue in the order of KEYS, and for reason 0 a second such
--- series with the :cancelled sets. Usually none exists, which a single EXISTS shows.
-local dead_keys = {}
-for i, queue in ipairs(KEYS) do
-    dead_keys[i] = queue .. (reason == JOBQ_REASON_CANCELLED and ':cancelled' or ':dead')
-    if reason == 0 then
-        dead_keys[#KEYS + i] = queue .. ':cancelled'
-    end
-end
-if call('EXISTS', unpack(dead_keys)) == 0 then
-    return {}
-end
-
-local sources = {}
-for position, key in ipairs(dead_keys) do
-    local i = (position - 1) % #KEYS + 1 -- the index of the key's queue
+-- Returns a "source", which reads one sorted set of a queue backwards from the cursor.
+local function new_source(queue_index, suffix)
+    local key = KEYS[queue_index] .. suffix
     local unread = call('ZCOUNT', key, '-inf', max_time)
     if after_time then
         unread = math.min(unread, count_before(key, after_time, after_id))
     end
-    if unread > 0 then
-        sources[#sources + 1] = {
-            key = key, queue = KEYS[i], name = ARGV[FIRST_NAME_ARG + i - 1],
-            now = now, form = form,
-            page = {}, unread = unread, scan_size = math.min(math.ceil(limit / #KEYS), SCAN_SIZE),
-        }
-        advance(sources[#sources])
+    return {
+        key = key,
+        unread = unread, -- the members with the ranks 0 to unread - 1 remain to be fetched
+        fetched = {}, -- id, time, id, time, ..., with the next job at the end
+        fetch_size = math.min(math.ceil(limit / #KEYS), MAX_FETCH_SIZE), -- its share of the page
+
+        -- For record_info():
+        queue = KEYS[queue_index],
+        name = ARGV[FIRST_NAME_ARG + queue_index - 1],
+        now = now,
+        form = form,
+    }
+end
+
+-- Sets source.id and source.died_at to the source's next job. The id is nil after the last.
+local function advance(source)
+    if #source.fetched == 0 and source.unread > 0 then
+        local first = math.max(source.unread - source.fetch_size, 0)
+        source.fetched = call('ZRANGE', source.key, first, source.unread - 1, 'WITHSCORES')
+        source.unread = first
+        source.fetch_size = math.min(2 * source.fetch_size, MAX_FETCH_SIZE)
+    end
+    source.died_at = tonumber(table.remove(source.fetched) or 0)
+    source.id = table.remove(source.fetched)
+end
+
+local function is_newer(a, b)
+    if a.died_at ~= b.died_at then
+        return a.died_at > b.died_at
+    end
+    return sorts_after(a.id, b.id)
+end
+
+-- Step 1: choose the sorted sets. Usually none exists, which a single EXISTS shows.
+local suffixes = {':dead'}
+if reason == ANY_REASON then
+    suffixes = {':dead', ':cancelled'}
+elseif reason == JOBQ_REASON_CANCELLED then
+    suffixes = {':cancelled'}
+end
+local keys = {}
+for _, suffix in ipairs(suffixes) do
+    for _, queue in ipairs(KEYS) do
+        keys[#keys + 1] = queue .. suffix
+    end
+end
+if call('EXISTS', unpack(keys)) == 0 then
+    return {}
+end
+
+-- Step 2: read the first job of each set.
+local sources = {}
+for _, suffix in ipairs(suffixes) do
+    for queue_index = 1, #KEYS do
+        local source = new_source(queue_index, suffix)
+        if source.unread > 0 then
+            advance(source)
+            sources[#sources + 1] = source
+        end
     end
 end
 
--- Merge: repeatedly take the newest of the sources' current jobs.
-local is_any_reason = reason == 0 or reason == JOBQ_REASON_ANY_FAILURE
-local infos, cursor = {}, nil
+-- Step 3: repeatedly take the newest of the sources' current jobs.
+local is_any_reason = reason == ANY_REASON or reason == JOBQ_REASON_ANY_FAILURE
+local infos = {}
+local cursor
 for _ = 1, MAX_SCANNED do
     local newest
     for _, source in ipairs(sources) do

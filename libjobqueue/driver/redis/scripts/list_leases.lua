@@ -10,9 +10,11 @@
 --- @include "includes/base"
 --- @include "includes/streams"
 
-local queue, now = KEYS[1], current_time()
-local reserved_by, reply = {}, {}
+local queue = KEYS[1]
+local now = current_time()
 
+-- A reserved job is a pending entry of one of the queue's streams, with its worker as the consumer.
+local reserved_by = {} -- the number of jobs, by consumer
 for _, priority in ipairs(priorities(queue)) do
     for _, row in ipairs(pending_counts(queue .. ':p' .. priority)) do
         local consumer, count = unpack(row)
@@ -20,9 +22,11 @@ for _, priority in ipairs(priorities(queue)) do
     end
 end
 
+local reply = {}
 local leases = call('ZRANGE', queue .. ':workers', 0, -1, 'WITHSCORES')
 for i = 1, #leases, 2 do
-    local worker, expires_at = leases[i], leases[i + 1]
+    local worker = leases[i]
+    local expires_at = leases[i + 1]
     local reserved = reserved_by[consumer_of(worker)]
     if tonumber(expires_at) > now or reserved then
         local started_at, lease_ms =

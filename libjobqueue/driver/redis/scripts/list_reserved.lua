@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists the jobs that a worker has reserved in a queue.
+-- Lists the jobs that a worker has reserved in a queue. They are the worker's pending entries in
+-- the queue's Redis streams.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
@@ -13,7 +14,7 @@
 --   - job flags (includes/job.lua)
 --   - 1 if the job has metadata (includes/metadata.lua), otherwise 0
 --   - 1 if it was taken from an earlier worker whose lease expired, otherwise 0
---   - fence (a delivery number that is never reset)
+--   - fencing token: the job's total number of deliveries, which identifies this one
 --   - cancel request (0 none, 1 ask the handler to stop, 2 interrupt it)
 
 --- @include "includes/base"
@@ -23,24 +24,32 @@
 --- @include "includes/streams"
 
 local MAX_PER_STREAM = 10000
-local queue, consumer, reply = KEYS[1], consumer_of(ARGV[1]), {}
+local queue = KEYS[1]
+local consumer = consumer_of(ARGV[1])
+local reply = {}
+
+local function describe_job(priority, entry_id, delivery_count, job, entry_meta)
+    local location = priority .. ':' .. entry_id
+    local id = id_and_key(job, priority, entry_id)
+    local is_well_formed = field_ends(job) ~= nil
+    local flags = is_well_formed and flags_of(job) or 0
+
+    -- A stream entry cannot be changed, so add what has happened since it was written.
+    local encoded_meta = redelivery_meta(queue, priority, entry_id, job, entry_meta)
+    local has_meta = encoded_meta ~= '' and 1 or 0
+    local was_rescued = call('HEXISTS', queue .. ':rescued', location)
+    local fence = decode_meta(encoded_meta, entry_id, delivery_count).fence
+    local cancel = cancel_request(queue, location, encoded_meta)
+    return {priority, entry_id, delivery_count, id, flags, has_meta, was_rescued, fence, cancel}
+end
 
 for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority
     for _, pending in ipairs(pending_of(stream, consumer, MAX_PER_STREAM)) do
-        local entry_id, _, _, count = unpack(pending)
-        local job, encoded_meta = read_entry(stream, entry_id)
+        local entry_id, _, _, delivery_count = unpack(pending)
+        local job, entry_meta = read_entry(stream, entry_id)
         if job then
-            local location = priority .. ':' .. entry_id
-            encoded_meta = redelivery_meta(queue, priority, entry_id, job, encoded_meta)
-            -- field_ends() is nil for a malformed job, which has no flags.
-            append_all(reply, {
-                priority, entry_id, count, id_and_key(job, priority, entry_id),
-                field_ends(job) and flags_of(job) or 0, encoded_meta == '' and 0 or 1,
-                call('HEXISTS', queue .. ':rescued', location),
-                decode_meta(encoded_meta, entry_id, count).fence,
-                cancel_request(queue, location, encoded_meta),
-            })
+            append_all(reply, describe_job(priority, entry_id, delivery_count, job, entry_meta))
         end
     end
 end

@@ -20,7 +20,8 @@ local leases = call('ZRANGEBYSCORE', PREFIX .. ':workers', '(' .. current_time()
 local reply = {}
 
 for i = 1, #leases, 2 do
-    local worker, expires_at = leases[i], leases[i + 1]
+    local worker = leases[i]
+    local expires_at = leases[i + 1]
     local description = call('HMGET', PREFIX .. ':worker:' .. worker, 'started', 'lease', 'running',
         'host', 'queues', 'handlers', 'label', 'status', 'schedules', 'pid', 'processes')
     reply[#reply + 1] = {worker, expires_at, 0, unpack(description)}

@@ -26,66 +26,78 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
-local queue, below_priority, with_bodies = KEYS[1], tonumber(ARGV[1]), ARGV[2] == '1'
+local queue = KEYS[1]
+local below_priority = tonumber(ARGV[1])
+local with_bodies = ARGV[2] == '1'
 
 -- Returns the values of a lane's first `count` jobs. For a blocked job, record.time is not a time
 -- but a marker: GOES_FIRST or 0.
 local function peek_blocked(lane, count)
-    local values, from, to = {}, group_bounds(lane)
+    local values = {}
+    local from, to = group_bounds(lane)
     visit_blocked(queue, from, to, count, function(record)
-        append_all(values, {
-            with_bodies and record.job or without_body(record.job), record.meta, record.priority,
-            record.time == GOES_FIRST and 1 or 0,
-        })
+        local job = with_bodies and record.job or without_body(record.job)
+        local goes_first = record.time == GOES_FIRST and 1 or 0
+        append_all(values, {job, record.meta, record.priority, goes_first})
     end)
     return values
 end
 
--- Returns the values of up to `count` admitted jobs.
---
--- Ready jobs are in numbered Redis streams, which priorities() lists in serving order.
--- An ordinary job's stream number is its priority. An admitted job's is priority + RDS_PRIORITIES.
-local function peek_admitted(count)
-    local values, stream_numbers = {}, priorities(queue)
-
-    -- Adds a job, unless it is missing or has no lane. `count` is the number still wanted.
-    local function add(stream_number, job, encoded_meta)
-        if job and group_of(job) then
+-- Appends up to `wanted` ready jobs of one stream to `values`. Returns how many are still wanted.
+local function peek_stream(values, stream_number, wanted)
+    local stream = queue .. ':p' .. stream_number
+    local function add_if_in_lane(job, encoded_meta)
+        if group_of(job) then
             append_all(values, {without_body(job), encoded_meta, stream_number, 0})
-            count = count - 1
+            wanted = wanted - 1
         end
     end
 
-    -- Adds the jobs that workers have given back, which are pending entries of the consumer
-    -- REQUEUED, and then those that were never delivered. pending[1] is an entry's id, and entry[2]
-    -- has an entry's fields.
-    local function add_stream(stream_number)
-        local stream = queue .. ':p' .. stream_number
-        for _, pending in ipairs(pending_of(stream, REQUEUED, count)) do
-            local job, encoded_meta = read_entry(stream, pending[1])
-            local location = stream_number .. ':' .. pending[1]
-            add(stream_number, job, job and current_meta(queue, location, encoded_meta))
-        end
-        if count > 0 then
-            local last_delivered = last_delivered_id(stream) or '0-0'
-            for _, entry in ipairs(entries_after(stream, last_delivered, count)) do
-                add(stream_number, decode_entry(entry[2]))
-            end
+    -- First the jobs that workers have given back, which are pending for the consumer REQUEUED.
+    for _, pending in ipairs(pending_of(stream, REQUEUED, wanted)) do
+        local entry_id = pending[1]
+        local job, encoded_meta = read_entry(stream, entry_id)
+        if job then
+            local location = stream_number .. ':' .. entry_id
+            add_if_in_lane(job, current_meta(queue, location, encoded_meta))
         end
     end
 
-    for i = #stream_numbers, 1, -1 do -- lowest priority first
-        local priority = stream_numbers[i] - RDS_PRIORITIES -- negative unless the jobs are admitted
-        if count > 0 and priority >= 0 and priority < below_priority then
-            add_stream(stream_numbers[i])
+    -- Then those that were never delivered.
+    if wanted > 0 then
+        local last_delivered = last_delivered_id(stream) or '0-0'
+        for _, entry in ipairs(entries_after(stream, last_delivered, wanted)) do
+            local fields = entry[2]
+            add_if_in_lane(decode_entry(fields))
+        end
+    end
+    return wanted
+end
+
+-- Returns the values of up to `wanted` admitted jobs, lowest priority first. Those of the
+-- priorities 0 to 9 are in the Redis streams with the numbers 10 to 19.
+local function peek_admitted(wanted)
+    local values = {}
+    local stream_numbers = priorities(queue) -- highest priority first
+    for i = #stream_numbers, 1, -1 do
+        local stream_number = stream_numbers[i]
+        local is_admitted = stream_number >= RDS_PRIORITIES
+        local priority = stream_number % RDS_PRIORITIES
+        if wanted > 0 and is_admitted and priority < below_priority then
+            wanted = peek_stream(values, stream_number, wanted)
         end
     end
     return values
 end
 
-local ranges = {}
+local reply = {}
 for arg = 3, #ARGV, 2 do
-    local lane, count = ARGV[arg], tonumber(ARGV[arg + 1])
-    ranges[#ranges + 1] = lane == '' and peek_admitted(count) or peek_blocked(lane, count)
+    local lane = ARGV[arg]
+    local count = tonumber(ARGV[arg + 1])
+    if lane == '' then
+        reply[#reply + 1] = peek_admitted(count)
+    else
+        reply[#reply + 1] = peek_blocked(lane, count)
+    end
 end
-return ranges
+return reply

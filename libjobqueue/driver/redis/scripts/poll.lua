@@ -18,27 +18,39 @@
 --- @include "includes/streams"
 
 local IDLE_TTL_MS = 2 * HOUR_MS -- longer than any worker's interval (the option `sleep`)
-local queue_count, channel, poll_ms, now = tonumber(ARGV[1]), ARGV[2], ARGV[3], current_time()
+local queue_count = tonumber(ARGV[1])
+local channel = ARGV[2]
+local poll_ms = ARGV[3]
+local now = current_time()
 
 -- Tries to make the caller the owner of :timer, and returns whether it now is. Only the owner wakes
 -- up for the queue's next delayed job or round, so that idle workers do not all wake at once. The
 -- key expires unless the owner keeps polling.
 local function acquire_timer(queue)
     local owner = call('GET', queue .. ':timer')
-    if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then
-        return false -- the owner is still subscribed to its channel
+    if owner and owner ~= channel then
+        local subscribers = redis.pcall('PUBSUB', 'NUMSUB', owner)[2]
+        if subscribers == 1 then -- the owner is still connected
+            return false
+        end
     end
-    return call('SET', queue .. ':timer', channel, 'PX', 2 * poll_ms)
+    call('SET', queue .. ':timer', channel, 'PX', 2 * poll_ms)
+    return true
 end
 
 local earliest = NEVER
 for i = 1, queue_count do
-    local queue, job_at = KEYS[i], next_job_time(KEYS[i])
-    local due_at = math.min(job_at > 0 and job_at or NEVER, next_round_time(queue, now))
+    local queue = KEYS[i]
+    local job_at = next_job_time(queue)
+    if job_at <= 0 then -- not a valid time
+        job_at = NEVER
+    end
+    local due_at = math.min(job_at, next_round_time(queue, now))
     if due_at <= now or has_ready_jobs(queue) then
         return 0
     end
 
+    -- :idle has the channels of the idle workers, scored by their last poll.
     call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
     call('ZADD', queue .. ':idle', now, channel)
     call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)

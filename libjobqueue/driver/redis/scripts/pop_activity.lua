@@ -11,19 +11,22 @@
 --   ARGV[4]  total weight of the entries to delete
 --   ARGV[5]  maximum number of entries
 --
--- Returns one list per entry: queue name, label, time, weight, four sums, peak, and '' for the
--- data.
+-- Returns the entries as read_activity.lua does, but with '' for their data.
 
 --- @include "includes/activity"
 --- @include "includes/base"
 
-local kind, name, _, weight, max_entries = unpack(ARGV)
-local ids =
-    take_up_to_weight(call('ZRANGE', activity_index_key(kind, name), 0, max_entries - 1), weight)
+local kind = ARGV[1]
+local name = ARGV[2]
+local total_weight = ARGV[4]
+local max_entries = ARGV[5]
+
+local oldest_ids = call('ZRANGE', activity_index_key(kind, name), 0, max_entries - 1)
+local ids = take_up_to_weight(oldest_ids, total_weight)
 local entries = read_activity_entries(kind, ids)
 
 delete_activity(kind, ids)
 for _, entry in ipairs(entries) do
-    entry[#entry] = ''
+    entry[#entry] = '' -- the data is the last value
 end
 return entries

@@ -13,7 +13,9 @@
 --- @include "includes/delete_job"
 --- @include "includes/store_ready"
 
-local queue, limit, now = KEYS[1], tonumber(ARGV[1]), current_time()
+local queue = KEYS[1]
+local limit = tonumber(ARGV[1])
+local now = current_time()
 
 allow_writes_at_maxmemory(queue)
 local promoted = promote_due_jobs(queue, limit)

@@ -25,23 +25,25 @@
 
 --- @include "includes/base"
 --- @include "includes/block_jobs"
+--- @include "includes/custom_ids"
 --- @include "includes/metadata"
 --- @include "includes/notify"
---- @include "includes/routes"
 --- @include "includes/store_ready"
 --- @include "includes/streams"
 
 local FIRST_ID_ARG = 3
-local queue, priority, flags = KEYS[1], ARGV[1], ARGV[2]
+local queue = KEYS[1]
+local priority = ARGV[1]
+local flags = ARGV[2]
 local count = (#ARGV - FIRST_ID_ARG + 1) / 2
 local first_job_arg = FIRST_ID_ARG + count
 
--- :priorities has a digit for each existing stream. :next_due is the earliest time at which a
--- delayed job may be due. MGET cannot fail on a key of the wrong type, so it needs none of the
--- recovery that call() adds to redis.call().
+-- Other commands go through call(), which recovers from a key of the wrong type. MGET never fails.
 local settings =
     redis.call('MGET', queue .. ':priorities', queue .. ':capacity', queue .. ':next_due')
-local used_priorities, capacity, next_due = settings[1], settings[2], settings[3]
+local used_priorities = settings[1] -- a digit for each existing stream, such as '05'
+local capacity = settings[2] -- the maximum number of jobs, if any
+local next_due = settings[3] -- the earliest time at which a delayed job may be due, if any
 
 -- Give up if this priority has no stream. The first test is a shortcut for a queue with one stream.
 if used_priorities ~= priority and not (used_priorities or ''):find(priority, 1, true) then
@@ -65,9 +67,9 @@ local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_
     local stream = queue .. ':p' .. priority
     local ids_and_locations = {'', ''} -- sized for one job, because growing a table is slow
     for i = 0, count - 1 do
+        local entry_id = call('XADD', stream, '*', 'j', ARGV[first_job_arg + i])
         ids_and_locations[2 * i + 1] = ARGV[first_id_arg + i]
-        ids_and_locations[2 * i + 2] =
-            priority .. ':' .. call('XADD', stream, '*', 'j', ARGV[first_job_arg + i])
+        ids_and_locations[2 * i + 2] = priority .. ':' .. entry_id
     end
     call('HSET', queue .. ':ids', unpack(ids_and_locations))
     wake_workers(queue, 'ready', count)
@@ -81,43 +83,10 @@ if is_plain and not has_due_jobs then
 end
 
 -- Case 3: groups, custom ids, a capacity, or due jobs.
-
-local function has_any_field(key, fields)
-    for _, value in ipairs(call('HMGET', key, unpack(fields))) do
-        if value then
-            return true
-        end
-    end
-    return false
-end
-
--- Returns false if all ids are certainly unused. An id must be unique across all queues, so this
--- also checks the two store-wide hashes (under PREFIX) that lead from an id to its queue:
---
---   :routes  has an entry for each custom id.
---   :tags    has a short hash ("tag") of each queue's name, which that queue's generated ids
---            contain. A custom id that contains a known tag could equal one of those.
-local function may_have_duplicate(ids)
-    local is_seen, tags = {}, {}
-    for _, id in ipairs(ids) do
-        if is_seen[id] or id:find('^malformed%-') then -- reserved for undecodable jobs
-            return true
-        end
-        is_seen[id] = true
-        local tag = id_tag(id)
-        if tag then
-            tags[#tags + 1] = tag
-        end
-    end
-    return has_any_field(PREFIX .. ':routes', ids) or
-        has_any_field(queue .. ':ids', ids) or
-        has_any_field(queue .. ':jobs', ids) or
-        (#tags > 0 and has_any_field(PREFIX .. ':tags', tags))
-end
-
 local have_groups = has_flag(tonumber(flags), RDS_ALL_HAVE_GROUPS)
 local have_custom_ids = has_flag(tonumber(flags), RDS_ALL_HAVE_CUSTOM_IDS)
-if have_custom_ids and may_have_duplicate({unpack(ARGV, FIRST_ID_ARG, first_job_arg - 1)}) then
+local custom_ids = have_custom_ids and {unpack(ARGV, FIRST_ID_ARG, first_job_arg - 1)}
+if have_custom_ids and may_have_duplicate(queue, custom_ids) then
     return nil
 end
 
@@ -131,11 +100,14 @@ end
 -- Redis enforces maxmemory only at a script's first write, and only if that write allocates memory.
 -- Each branch begins with such a write, so that a full server rejects the whole push.
 if have_groups then
-    local meta, records = new_meta(current_time(), current_time()), {}
+    local meta = new_meta(current_time(), current_time())
+    local records = {}
     for i = 1, count do
         meta.sequence = next_sequence(queue) -- keeps the push order within a millisecond
         records[i] = {
-            id = ARGV[FIRST_ID_ARG + i - 1], priority = priority, meta = encode_meta(meta),
+            id = ARGV[FIRST_ID_ARG + i - 1],
+            priority = priority,
+            meta = encode_meta(meta),
             job = ARGV[first_job_arg + i - 1],
         }
     end
@@ -148,12 +120,7 @@ else
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end
 
--- A custom id does not tell which queue has the job, so :routes must.
 if have_custom_ids then
-    local name, routes = queue_name(queue), {}
-    for i = 0, count - 1 do
-        routes[2 * i + 1], routes[2 * i + 2] = ARGV[FIRST_ID_ARG + i], name
-    end
-    call('HSET', PREFIX .. ':routes', unpack(routes))
+    register_custom_ids(queue, custom_ids, count)
 end
 return count

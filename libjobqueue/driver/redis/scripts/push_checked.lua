@@ -27,7 +27,9 @@
 --- @include "includes/replace_job"
 --- @include "includes/user_script"
 
-local is_registered, item_count, first_item_arg = ARGV[1] == '1', tonumber(ARGV[2]), 3
+local is_registered = ARGV[1] == '1'
+local item_count = tonumber(ARGV[2])
+local first_item_arg = 3
 
 -- The key :priorities exists as long as the queue is registered.
 if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities') == 0 then
@@ -43,9 +45,11 @@ local function push_item(item, rejection)
         return rejection
     end
     local owner = item.unique_key and call('HGET', item.queue .. ':unique', item.unique_key)
-    if owner and not item.max_wait then -- only a replacing push has max_wait
-        return RDS_PUSH_CONFLICT, owner
-    elseif owner then
+    if owner then
+        local wants_to_replace = item.max_wait -- only a replacing push has this option
+        if not wants_to_replace then
+            return RDS_PUSH_CONFLICT, owner
+        end
         local result, id = replace_by_unique_key(item, owner)
         if result then
             return result, id
@@ -60,16 +64,21 @@ local function push_item(item, rejection)
 end
 
 -- Step 1: run the guards. `rejections` maps the index of each item that fails here to its result.
-local rejections, guard_start = {}, first_item_arg + RDS_ITEM_ARGS * item_count
+local rejections = {}
+local guard_start = first_item_arg + RDS_ITEM_ARGS * item_count
 while ARGV[guard_start] do
-    local index, source, arg_count =
-        tonumber(ARGV[guard_start]), ARGV[guard_start + 1], tonumber(ARGV[guard_start + 2])
+    local index = tonumber(ARGV[guard_start])
+    local source = ARGV[guard_start + 1]
+    local arg_count = tonumber(ARGV[guard_start + 2])
+    local first_arg = guard_start + 3
+    local last_arg = first_arg + arg_count - 1
+
     local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
     if has_duplicate_id(item) then
         -- The guard is skipped, so the item must stay rejected even if its id is free by step 2.
         rejections[index] = RDS_PUSH_ID_EXISTS
     else
-        local args = {unpack(ARGV, guard_start + 3, guard_start + 2 + arg_count)}
+        local args = {unpack(ARGV, first_arg, last_arg)}
         local ok, value = run_user_script('guard', source, item.queue, args)
         if not ok then
             return value -- an error reply
@@ -77,7 +86,7 @@ while ARGV[guard_start] do
             rejections[index] = RDS_PUSH_GUARD_FALSE
         end
     end
-    guard_start = guard_start + 3 + arg_count
+    guard_start = last_arg + 1
 end
 
 -- Step 2: store the jobs.

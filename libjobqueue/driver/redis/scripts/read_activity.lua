@@ -11,7 +11,8 @@
 --   ARGV[4]  total weight of the entries to return
 --   ARGV[5]  end of the time range (exclusive)
 --
--- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
+-- Returns one list per entry: queue name, label, time, weight, four sums, peak, data. The meaning
+-- of the sums and the peak (a maximum, such as the longest run time) depends on the kind.
 
 --- @include "includes/activity"
 

@@ -12,11 +12,13 @@
 --- @include "includes/base"
 --- @include "includes/routes"
 
-local is_registered, first_check_at = {}, current_time() + FIRST_CHECK_DELAY_MS
+local is_registered = {}
+local first_check_at = current_time() + FIRST_CHECK_DELAY_MS
 
 allow_writes_at_maxmemory(PREFIX)
 for i = 1, #ARGV, 2 do
-    local name, id = ARGV[i], ARGV[i + 1]
+    local name = ARGV[i]
+    local id = ARGV[i + 1]
     if not is_registered[name] then
         is_registered[name] = true
         register_queue(name)

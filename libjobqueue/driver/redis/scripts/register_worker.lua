@@ -13,17 +13,27 @@
 
 --- @include "includes/base"
 
-local worker, lease_ms, running, host, queues, handlers, label, status, schedules, pid, processes =
-    unpack(ARGV)
-local key, now = PREFIX .. ':worker:' .. worker, current_time()
+local worker = ARGV[1]
+local lease_ms = ARGV[2]
+local running = ARGV[3]
+local has_description = ARGV[4] ~= nil
+local key = PREFIX .. ':worker:' .. worker
+local now = current_time()
 
-call('ZREMRANGEBYSCORE', PREFIX .. ':workers', '-inf', now)
+call('ZREMRANGEBYSCORE', PREFIX .. ':workers', '-inf', now) -- forget the expired workers
 call('ZADD', PREFIX .. ':workers', now + lease_ms, worker)
 call('HSETNX', key, 'started', now)
 call('HSET', key, 'lease', lease_ms, 'running', running)
-if host then
-    call('HSET', key, 'host', host, 'queues', queues, 'handlers', handlers, 'label', label,
-        'status', status, 'schedules', schedules, 'pid', pid, 'processes', processes)
+if has_description then
+    call('HSET', key,
+        'host', ARGV[4],
+        'queues', ARGV[5],
+        'handlers', ARGV[6],
+        'label', ARGV[7],
+        'status', ARGV[8],
+        'schedules', ARGV[9],
+        'pid', ARGV[10],
+        'processes', ARGV[11])
 end
-call('PEXPIRE', key, lease_ms + HOUR_MS)
+call('PEXPIRE', key, lease_ms + HOUR_MS) -- a worker that crashes cannot delete its description
 return {now, call('GET', PREFIX .. ':control') or 0}

@@ -18,17 +18,23 @@
 --- @include "includes/leases"
 --- @include "includes/streams"
 
--- The script counts the worker's jobs by listing them. pending_counts() would list all workers, and
--- there can be many: the public reserve() function uses a new worker id for each job.
 local NO_LIMIT = 1000000000
-local queue, worker, lease_ms, running = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3]
-local key, now, reserved = queue .. ':worker:' .. worker, current_time(), 0
 
+local queue = KEYS[1]
+local worker = ARGV[1]
+local lease_ms = tonumber(ARGV[2])
+local running = ARGV[3]
+local key = queue .. ':worker:' .. worker
+local now = current_time()
+
+-- Count the worker's jobs by listing its pending stream entries. The summary form of XPENDING would
+-- list all workers, and there can be many: the public reserve() uses a new worker id for each job.
+local reserved = 0
 for _, priority in ipairs(priorities(queue)) do
     reserved = reserved + #pending_of(queue .. ':p' .. priority, consumer_of(worker), NO_LIMIT)
 end
 if reserved == 0 and call('EXISTS', key) == 0 then
-    return {now, 0, 0, 0}
+    return {now, 0, 0, 0} -- no jobs and no lease
 end
 
 -- rescue.lua sets the field 'rescued' when it takes the worker's jobs. This deletion must be the

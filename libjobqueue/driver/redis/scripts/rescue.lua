@@ -22,9 +22,14 @@
 --- @include "includes/retrying"
 --- @include "includes/streams"
 
-local queue, worker, limit = KEYS[1], ARGV[1], tonumber(ARGV[2])
-local stalls_per_crash, server_started_at, history_entry = tonumber(ARGV[3]), ARGV[4], ARGV[5]
-local worker_key, consumer = queue .. ':worker:' .. worker, consumer_of(worker)
+local queue = KEYS[1]
+local worker = ARGV[1]
+local limit = tonumber(ARGV[2])
+local stalls_per_crash = tonumber(ARGV[3])
+local server_started_at = ARGV[4]
+local history_entry = ARGV[5]
+local worker_key = queue .. ':worker:' .. worker
+local consumer = consumer_of(worker)
 
 -- Since the caller looked, another process may have rescued the jobs, or the worker may have
 -- renewed.
@@ -33,6 +38,7 @@ if not call('ZSCORE', queue .. ':workers', worker) or
     return 0
 end
 
+-- The worker's last report lists its running jobs, each as "priority:entry id:delivery count".
 local is_running = {}
 for delivery in (call('HGET', worker_key, 'running') or ''):gmatch('%S+') do
     is_running[delivery] = true
@@ -41,27 +47,30 @@ end
 -- Makes one job ready again, and counts a crash or a stall. A stream entry cannot be changed, so
 -- the two new counts (the rescue counters) go into the hash :rescued, and override its metadata.
 local function rescue_job(priority, entry_id, delivery_count)
-    local stream, location = queue .. ':p' .. priority, priority .. ':' .. entry_id
+    local stream = queue .. ':p' .. priority
+    local location = priority .. ':' .. entry_id
     local job, encoded_meta = read_entry(stream, entry_id)
     if not job then -- the entry was deleted manually
         call('XACK', stream, GROUP, entry_id)
         return
     end
 
+    local id = id_and_key(job, priority, entry_id)
     local meta = decode_meta(encoded_meta, entry_id)
     local rescue_counters = call('HGET', queue .. ':rescued', location)
-    if rescue_counters then
+    if rescue_counters then -- the job has been rescued before
         merge_rescue_counters(meta, rescue_counters)
     end
 
-    -- The counters start with failures, crashes, releases and stalls.
-    local _, crashes, _, stalls = struct.unpack('<i8i8i8i8', meta.counters)
+    local _failures, crashes, _releases, stalls = struct.unpack('<i8i8i8i8', meta.counters)
     stalls = stalls + 1
     local was_running = is_running[location .. ':' .. delivery_count]
-    if was_running or (stalls_per_crash > 0 and stalls >= stalls_per_crash) then
-        crashes, stalls = crashes + 1, 0
+    local has_too_many_stalls = stalls_per_crash > 0 and stalls >= stalls_per_crash
+    if was_running or has_too_many_stalls then
+        crashes = crashes + 1
+        stalls = 0
         if history_entry ~= '' then
-            append_history(queue, id_and_key(job, priority, entry_id), history_entry)
+            append_history(queue, id, history_entry)
         end
     end
 
@@ -70,13 +79,16 @@ local function rescue_job(priority, entry_id, delivery_count)
     rescue_counters = struct.pack('<i8i8', crashes, stalls)
     call('HSET', queue .. ':rescued', location, rescue_counters)
     merge_rescue_counters(meta, rescue_counters)
-    update_retrying(queue, {[id_and_key(job, priority, entry_id)] = meta})
+    update_retrying(queue, {[id] = meta}) -- a crashed job is listed as retrying
 end
 
 allow_writes_at_maxmemory(queue)
-local streams, handled, has_more = {}, 0, false
+local streams = {}
+local handled = 0
+local has_more = false
 for _, priority in ipairs(priorities(queue)) do
-    local stream, remaining = queue .. ':p' .. priority, limit - handled
+    local stream = queue .. ':p' .. priority
+    local remaining = limit - handled
     local pending = pending_of(stream, consumer, remaining + 1) -- one extra shows if more remain
     for i = 1, math.min(#pending, remaining) do
         local entry_id, _, _, delivery_count = unpack(pending[i])

@@ -16,9 +16,15 @@
 -- reads all of A, B's more urgent streams, and the returned jobs of B's priority 0.
 --
 --   KEYS[1..n]    "{prefix:queue}" for each queue, in serving order; only one on a Cluster
---   ARGV[1..4]    the worker and its lease (`worker` below)
---   ARGV[5..7]    how much to reserve (`budget` below)
---   ARGV[8..9]    the stream of the direct read: index in KEYS (0: no direct read) and priority
+--   ARGV[1]       worker id
+--   ARGV[2]       length of a new lease in milliseconds, used if the worker has no valid one
+--   ARGV[3]       length of its current lease in other queues
+--   ARGV[4]       end of that lease (0: none)
+--   ARGV[5]       maximum number of jobs
+--   ARGV[6]       how many of them may be rescued jobs
+--   ARGV[7]       size of all bodies together at which to stop (0: unlimited)
+--   ARGV[8]       the queue of the direct read, as an index in KEYS (0: no direct read)
+--   ARGV[9]       the priority of the direct read
 --   ARGV[10]      when Redis started (workers then get one lease period to reconnect)
 --   ARGV[11]      1 to report the status of each queue: whether its limits, schedules or flows need
 --                 processing
@@ -57,17 +63,22 @@
 
 local worker = {
     id = ARGV[1],
-    new_lease_ms = ARGV[2], -- applies if the worker has no valid lease
-    lease_ms = ARGV[3], -- length of its current lease in other queues
-    expires_at = ARGV[4], -- end of that lease (0: none)
+    new_lease_ms = ARGV[2],
+    lease_ms = ARGV[3],
+    expires_at = ARGV[4],
 }
-local max_bytes = tonumber(ARGV[7]) -- of all bodies together (0: unlimited)
+local max_bytes = tonumber(ARGV[7])
 local budget = { -- decreases with each reserved job
     jobs = tonumber(ARGV[5]),
     rescued_jobs = tonumber(ARGV[6]),
     bytes = max_bytes > 0 and max_bytes or math.huge,
 }
-local consumer, now = consumer_of(worker.id), current_time()
+local direct_queue_index = tonumber(ARGV[8])
+local direct_priority = ARGV[9]
+local server_started_at = ARGV[10]
+local wants_status = ARGV[11] == '1'
+local consumer = consumer_of(worker.id)
+local now = current_time()
 
 local reply = {now, 0, 0} -- the due time and the flags are filled in at the end
 local reply_flags = RDS_EXHAUSTED -- cleared if the budget runs out, because jobs may then remain
@@ -79,12 +90,20 @@ end
 -- A `source` below describes one of the queues (includes/reserve_queues.lua).
 
 -- Adds a job to the reply, deducts it from the budget, and ensures that the worker has a lease.
--- `count` is the delivery count. Only a returned job has the last two arguments.
-local function deliver(source, priority, entry_id, count, job, meta, rescue_counters, cancel)
+-- Only a returned job has the last two arguments.
+local function deliver(source, priority, entry_id, deliveries, job, meta, rescue_counters, cancel)
     append_all(reply, {
-        source.index - 1, priority, entry_id, count, job, meta, rescue_counters or '', cancel or '',
+        source.index - 1,
+        priority,
+        entry_id,
+        deliveries,
+        job,
+        meta,
+        rescue_counters or '',
+        cancel or '',
     })
-    budget.jobs, budget.bytes = budget.jobs - 1, budget.bytes - body_size(job)
+    budget.jobs = budget.jobs - 1
+    budget.bytes = budget.bytes - body_size(job)
     if not worker_has_lease(worker, source.queue, now) then
         local lease_flag = grant_worker_lease(worker, source.queue, now)
         reply_flags = with_flag(reply_flags, lease_flag, true)
@@ -96,7 +115,8 @@ end
 -- has its crash and stall counts, and :delivery has its cancel request.
 local function redeliver(source, priority, pending)
     local entry_id, previous_consumer, _, delivery_count = unpack(pending)
-    local queue, location = source.queue, priority .. ':' .. entry_id
+    local queue = source.queue
+    local location = priority .. ':' .. entry_id
     local stream = queue .. ':p' .. priority
     local entry = call('XCLAIM', stream, GROUP, consumer, 0, entry_id)[1]
     if not entry then -- the entry was deleted manually
@@ -135,9 +155,11 @@ local function reserve_returned(source, priority)
     local max_rescued = math.min(budget.jobs, budget.rescued_jobs)
     local rescued = max_rescued > 0 and pending_of(stream, RESCUED, max_rescued) or {}
 
-    local next_requeued, next_rescued = 1, 1
+    local next_requeued = 1
+    local next_rescued = 1
     while (requeued[next_requeued] or rescued[next_rescued]) and not is_budget_spent() do
-        local requeued_row, rescued_row = requeued[next_requeued], rescued[next_rescued]
+        local requeued_row = requeued[next_requeued]
+        local rescued_row = rescued[next_rescued]
         local rescued_is_first =
             not requeued_row or (rescued_row and entry_precedes(rescued_row[1], requeued_row[1]))
         if rescued_is_first then
@@ -151,16 +173,19 @@ local function reserve_returned(source, priority)
 
     -- The worker may accept 10 jobs but only 1 rescued job. A second rescued job then stays ready
     -- although the overall budget is not spent, and the reply must not claim that no jobs remain.
-    if budget.rescued_jobs == 0 and has_flag(reply_flags, RDS_EXHAUSTED) and
-        not is_budget_spent() then
-        reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, #pending_of(stream, RESCUED, 1) == 0)
+    if budget.rescued_jobs == 0 and
+        has_flag(reply_flags, RDS_EXHAUSTED) and
+        not is_budget_spent() and
+        #pending_of(stream, RESCUED, 1) > 0 then
+        reply_flags = with_flag(reply_flags, RDS_EXHAUSTED, false)
     end
 end
 
 -- Returns the COUNT for the next XREADGROUP. That command cannot limit bytes, so a byte limit is
 -- approached in small steps.
 local function entries_per_read(source)
-    local STEP, STEP_FOR_LARGE_JOBS = 16, 2
+    local STEP = 16
+    local STEP_FOR_LARGE_JOBS = 2
     if max_bytes == 0 then
         return budget.jobs
     elseif max_bytes == 1 then -- the first job will reach the limit
@@ -183,16 +208,18 @@ local function reserve_new(source, priority)
             return
         end
 
-        local entries, surplus = result[1][2], {} -- the result is {{stream, entries}}
+        local entries = result[1][2] -- the result is {{stream, entries}}
+        local surplus = {} -- the ids of the entries that were read beyond the byte limit
         for i = 1, #entries do
-            local entry_id, fields = entries[i][1], entries[i][2]
+            local entry_id = entries[i][1]
+            local fields = entries[i][2]
             if is_budget_spent() then
                 surplus[#surplus + 1] = entry_id
             else
                 deliver(source, priority, entry_id, 1, decode_entry(fields))
             end
         end
-        if #surplus > 0 then -- read beyond the byte limit: requeue without counting a delivery
+        if #surplus > 0 then -- requeue them without counting a delivery
             append_all(surplus, {'RETRYCOUNT', 0, 'JUSTID'})
             call('XCLAIM', stream, GROUP, REQUEUED, 0, unpack(surplus))
         end
@@ -202,16 +229,17 @@ local function reserve_new(source, priority)
     end
 end
 
--- Reserves from a queue's streams, most urgent first. `direct_priority` is given only for the queue
+-- Reserves from a queue's streams, most urgent first. `last_priority` is given only for the queue
 -- of the direct read. The new jobs of that stream are left for the client, and less urgent streams
 -- (those of lower precedence) are not read.
-local function reserve_from_queue(source, direct_priority)
+local function reserve_from_queue(source, last_priority)
     for _, priority in ipairs(decode_priorities(source.priority_digits)) do
         if is_budget_spent() then
             return
-        elseif priority == direct_priority then
-            return reserve_returned(source, priority)
-        elseif direct_priority and precedence(priority) < precedence(direct_priority) then
+        elseif priority == last_priority then
+            reserve_returned(source, priority)
+            return
+        elseif last_priority and precedence(priority) < precedence(last_priority) then
             return
         elseif call('XLEN', source.queue .. ':p' .. priority) > 0 then
             reserve_returned(source, priority)
@@ -220,16 +248,16 @@ local function reserve_from_queue(source, direct_priority)
     end
 
     -- With budget left and no direct read, every entry was read, so no large job is waiting.
-    if source.has_large_jobs and not direct_priority and not is_budget_spent() then
+    if source.has_large_jobs and not last_priority and not is_budget_spent() then
         call('DEL', source.queue .. ':has_large_jobs')
     end
 end
 
 -- Step 1: read the queues.
 local sources = read_queue_sources(IS_CLUSTER and 1 or #KEYS)
-local direct_source, direct_priority = sources[tonumber(ARGV[8])], ARGV[9]
+local direct_source = sources[direct_queue_index] -- nil without a direct read
 local next_due, has_large_jobs =
-    report_queue_sources(reply, sources, worker.id, now, ARGV[10], ARGV[11] == '1')
+    report_queue_sources(reply, sources, worker.id, now, server_started_at, wants_status)
 if has_large_jobs then
     reply_flags = with_flag(reply_flags, RDS_AVOID_DIRECT_READ, true)
 end
@@ -272,5 +300,6 @@ end
 if direct_source and worker_has_lease(worker, direct_source.queue, now) then
     reply_flags = with_flag(reply_flags, RDS_HAS_DIRECT_LEASE, true)
 end
-reply[2], reply[3] = next_due, reply_flags
+reply[2] = next_due
+reply[3] = reply_flags
 return reply

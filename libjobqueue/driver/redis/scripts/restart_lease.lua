@@ -12,7 +12,10 @@
 
 --- @include "includes/base"
 
-local queue, worker, lease_ms, now = KEYS[1], ARGV[1], ARGV[2], current_time()
+local queue = KEYS[1]
+local worker = ARGV[1]
+local lease_ms = ARGV[2]
+local now = current_time()
 
 local expires_at = call('ZSCORE', queue .. ':workers', worker)
 if expires_at and tonumber(expires_at) <= now then

@@ -13,14 +13,17 @@
 --- @include "includes/journal"
 --- @include "includes/store_ready"
 
-local queue, entry = KEYS[1], ARGV[1]
+local queue = KEYS[1]
+local entry = ARGV[1]
 
 fail_at_maxmemory(queue)
 ensure_stream(queue, 0) -- adds the queue to the list of queues, even if it has no jobs
 if entry:byte() == JOBQ_JOURNAL_ARRIVAL then
     -- An arrival says that `count` jobs of a group have begun to wait for a limit. It is stored as
-    -- a counter per group. The prefix ends with the count; 8 unused bytes and the group follow.
-    local _, _, _, _, _, count, _, group = struct.unpack(ENTRY_PREFIX .. 'c8i4c0', entry)
+    -- a counter per group, so the entry's other fields do not matter.
+    local _kind, _old_flags, _new_flags, _event, _reason, count, rest_start =
+        struct.unpack(ENTRY_PREFIX, entry)
+    local _unused, group = struct.unpack('<c8i4c0', entry, rest_start) -- 8 bytes, length, group
     journal_arrival(queue, group, count)
 else
     append_to_journal(queue, entry)

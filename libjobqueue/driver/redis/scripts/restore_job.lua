@@ -8,8 +8,10 @@
 -- customer. Its attachments are values stored with it, such as saved step results and signals.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
---   ARGV[1..2]  state and priority
---   ARGV[3..4]  reason and time of death
+--   ARGV[1]     state
+--   ARGV[2]     priority
+--   ARGV[3]     why it is dead
+--   ARGV[4]     when it died
 --   ARGV[5]     end of the retention (0: never)
 --   ARGV[6]     whether the job owns its unique key or waits for it (JOBQ_UNIQUE_*)
 --   ARGV[7]     1 if a blocked job goes ahead of the rest of its group
@@ -39,13 +41,25 @@
 --- @include "includes/streams"
 
 local FIRST_HISTORY_ARG = 15
-local queue, state, priority = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
-local reason, died_at, keep_until = tonumber(ARGV[3]), tonumber(ARGV[4]), tonumber(ARGV[5])
-local unique_role, goes_first, is_rescued = tonumber(ARGV[6]), ARGV[7] == '1', ARGV[8] == '1'
+local queue = KEYS[1]
+local state = tonumber(ARGV[1])
+local priority = tonumber(ARGV[2])
+local reason = tonumber(ARGV[3])
+local died_at = tonumber(ARGV[4])
+local keep_until = tonumber(ARGV[5])
+local unique_role = tonumber(ARGV[6])
+local goes_first = ARGV[7] == '1'
+local is_rescued = ARGV[8] == '1'
 local first_attachment_arg = FIRST_HISTORY_ARG + tonumber(ARGV[9])
-local job, source_meta, last_error, result, awaited = unpack(ARGV, 10, 14)
+local job = ARGV[10]
+local source_meta = ARGV[11]
+local last_error = ARGV[12]
+local result = ARGV[13]
+local awaited = ARGV[14]
+
 local id, unique_key = id_and_key(job)
-local meta, admission = decode_meta(source_meta), admission_of(source_meta)
+local meta = decode_meta(source_meta)
+local admission = admission_of(source_meta) -- nonzero if it counts against a limit
 
 -- Marks the ready job at `location` ("stream number:entry id") as rescued.
 --
@@ -58,14 +72,17 @@ local meta, admission = decode_meta(source_meta), admission_of(source_meta)
 local function mark_rescued(location)
     local stream_number, entry_id = split_location(location)
     local stream = queue .. ':p' .. stream_number
-    local entries = call('XREADGROUP', 'GROUP', GROUP, REQUEUED, 'STREAMS', stream, '>')[1][2]
+    local reply = call('XREADGROUP', 'GROUP', GROUP, REQUEUED, 'STREAMS', stream, '>')
+    local entries = reply[1][2] -- the reply is {{stream, entries}}
     for _, entry in ipairs(entries) do
-        local holder = entry[1] == entry_id and RESCUED or REQUEUED
-        call('XCLAIM', stream, GROUP, holder, 0, entry[1], 'RETRYCOUNT', 0, 'JUSTID')
+        local read_id = entry[1]
+        local holder = read_id == entry_id and RESCUED or REQUEUED
+        -- RETRYCOUNT 0, because the read above must not count as a delivery.
+        call('XCLAIM', stream, GROUP, holder, 0, read_id, 'RETRYCOUNT', 0, 'JUSTID')
     end
     -- :rescued holds two of the job's 8-byte counters: crashes, and stalls (deliveries that were
     -- lost before the job started).
-    local _, crashes, _, stalls = struct.unpack('c8c8c8c8', meta.counters)
+    local _failures, crashes, _releases, stalls = struct.unpack('c8c8c8c8', meta.counters)
     call('HSET', queue .. ':rescued', location, crashes .. stalls)
 end
 
@@ -94,12 +111,13 @@ elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then -- waits for another job to rel
 elseif state == JOBQ_DELAYED then
     store_delayed(queue, id, priority, encoded_meta, job, meta.available_at)
 elseif state == JOBQ_BLOCKED then
-    -- The two arguments after `state` are a dead job's reason and time of death. A blocked job has
-    -- neither, and keeps its GOES_FIRST flag in place of the time.
-    store_record(queue, id, encoded_meta, priority, state, 0, goes_first and GOES_FIRST or 0, job)
+    local no_reason = 0
+    local position_flag = goes_first and GOES_FIRST or 0
+    store_record(queue, id, encoded_meta, priority, state, no_reason, position_flag, job)
     call('ZADD', queue .. ':blocked', 0, blocked_member(id, read_record(queue, id)))
 elseif state == JOBQ_DEAD then
-    store_dead(queue, id, priority, encoded_meta, job, reason, died_at, keep_until - died_at)
+    local retention_ms = keep_until - died_at -- not positive, and so unlimited, if keep_until is 0
+    store_dead(queue, id, priority, encoded_meta, job, reason, died_at, retention_ms)
 else -- JOBQ_DONE
     local batch = new_record_batch()
     add_done(batch, id, priority, encoded_meta, job, keep_until)
@@ -121,10 +139,12 @@ for i = FIRST_HISTORY_ARG, first_attachment_arg - 1 do
     append_history(queue, id, ARGV[i])
 end
 if awaited ~= '' or ARGV[first_attachment_arg] then
-    -- The awaited key is a field of the same hash as the attachments. ARGV ends with that hash's
-    -- fields and values, so appending to ARGV writes everything without copying the list.
-    append_pair(ARGV, AWAITED_FIELD, awaited)
-    call_in_chunks('HSET', attachments_key(queue, id), ARGV, first_attachment_arg)
+    local fields = {}
+    for arg = first_attachment_arg, #ARGV, 2 do
+        append_pair(fields, ARGV[arg], ARGV[arg + 1])
+    end
+    append_pair(fields, AWAITED_FIELD, awaited)
+    call_in_chunks('HSET', attachments_key(queue, id), fields)
     call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
 end
 if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then

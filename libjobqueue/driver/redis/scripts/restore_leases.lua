@@ -15,7 +15,9 @@
 --- @include "includes/store_ready"
 --- @include "includes/streams"
 
-local queue, lease_ms, now = KEYS[1], ARGV[1], current_time()
+local queue = KEYS[1]
+local lease_ms = ARGV[1]
+local now = current_time()
 
 -- A reserved job is a pending entry of one of the queue's streams, and the entry's consumer names
 -- its worker. Each row is {consumer, number of pending entries}.

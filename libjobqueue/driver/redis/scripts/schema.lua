@@ -11,11 +11,15 @@
 
 --- @include "includes/base"
 
+local version = ARGV[1]
+local compatible_version = ARGV[2]
+
 allow_writes_at_maxmemory(PREFIX)
 local marker = call('GET', PREFIX .. ':schema')
-local version = marker and tonumber(string.match(marker, '^schema%-(%d+)') or '')
-if not marker or (version and version < tonumber(ARGV[1])) then
-    marker = 'schema-' .. ARGV[1] .. ' compatible-' .. ARGV[2]
+local stored_version = marker and marker:match('^schema%-(%d+)')
+local is_older = stored_version and tonumber(stored_version) < tonumber(version)
+if not marker or is_older then
+    marker = 'schema-' .. version .. ' compatible-' .. compatible_version
     call('SET', PREFIX .. ':schema', marker)
 end
 return marker

@@ -12,7 +12,9 @@
 
 --- @include "includes/base"
 
-local queue, worker, running = KEYS[1], ARGV[1], ARGV[2]
+local queue = KEYS[1]
+local worker = ARGV[1]
+local running = ARGV[2]
 local key = queue .. ':worker:' .. worker
 
 local lease_ms, was_rescued = unpack(call('HMGET', key, 'lease', 'rescued'))

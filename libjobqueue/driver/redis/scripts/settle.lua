@@ -41,23 +41,27 @@
 --   :delivery  its cancel request, progress and start flag, while it is reserved
 --   :rescued   its counters, if it was recovered from a worker whose lease expired
 --   :attached  an index of the jobs that have attachments: saved step results and signals
+--
+-- Together with the definitions that it includes, this script is close to Lua's limit of 200
+-- top-level local variables.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/job"
 --- @include "includes/leases"
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/routes"
 --- @include "includes/settle_complex"
+--- @include "includes/settle_entries"
 --- @include "includes/streams"
 
--- ---- arguments, and reading the streams ---------------------------------------------------------
-
-local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
-local stream_count, next_arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
+local queue = KEYS[1]
+local consumer = ARGV[1]
+local wants_next_due = ARGV[2] == '1'
+local stream_count = tonumber(ARGV[3])
+local next_arg = RDS_SETTLE_FIXED_ARGS + 1
 
 -- Few queues have cancel requests, progress, waiting clients, attachments or rescued jobs, so one
 -- command checks for all.
@@ -67,58 +71,14 @@ local must_notify = uses_rare_features and has_waiters(queue)
 local may_have_delivery_data = uses_rare_features and call('EXISTS', queue .. ':delivery') == 1
 local any_has_attachments = uses_rare_features and call('EXISTS', queue .. ':attached') == 1
 
--- Maps the worker's pending entries in an id range to their delivery counts.
-local function read_delivery_counts(stream, from, to, page_size)
-    local counts = {}
-    while true do
-        local page = try_call('XPENDING', stream, GROUP, from, to, page_size, consumer)
-        for i = 1, #page do
-            local row = page[i] -- entry id, consumer, idle time, delivery count
-            counts[row[1]] = row[4]
-        end
-        if #page < page_size then
-            return counts
-        end
-        from = '(' .. page[#page][1]
-    end
-end
-
--- Reads consecutive entries with one command, and maps their ids to their fields. The jobs that a
--- worker completes together are usually adjacent in their stream.
-local function read_ahead(stream, from, to, count)
-    local entries_by_id, entries = {}, call('XRANGE', stream, from, to, 'COUNT', count)
-    for i = 1, #entries do
-        entries_by_id[entries[i][1]] = entries[i][2]
-    end
-    return entries_by_id
-end
-
--- Sets settlement.job, .meta (both still encoded) and .id from the stream entry. `fields` is the
--- entry if read_ahead() has fetched it. Returns false if someone has deleted the entry manually.
-local function load_job_if_needed(settlement, stream, fields)
-    local op = settlement.op
-    local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED
-    if fields then
-        settlement.job, settlement.meta = decode_entry(fields)
-    elseif op == RDS_OP_PROGRESS or (is_requeue and settlement.data == '') then
-        return true -- these operations need only the entry id
-    else
-        settlement.job, settlement.meta = read_entry(stream, settlement.entry_id)
-    end
-    if not settlement.job then
-        return false
-    end
-    settlement.id = id_and_key(settlement.job, settlement.priority, settlement.entry_id)
-    return true
-end
-
 -- ---- step 1: validate and classify the settlements ----------------------------------------------
 
 -- This step only collects the writes, so that they can be batched. Every job passes through its
 -- loop, which therefore creates no table and calls no function for an ordinary one.
 
 local reply = {current_time(), 0} -- final_reply() fills in the due time
-local settlement_index, is_rejected = 0, {} -- the index runs across all streams
+local settlement_index = 0 -- runs across all streams
+local is_rejected = {} -- by settlement index
 
 -- For all jobs that leave their stream:
 local deletions = {} -- {stream, entry_ids} for each stream
@@ -128,33 +88,41 @@ local jobs_to_notify = {} -- {location, id} of each done or dead job, if a clien
 
 -- For step 2:
 local deleted_ids = {} -- the jobs with DELETE_PLAIN or DELETE_WITH_DETAIL
-local ids_with_details, stale_details = {}, {} -- DELETE_WITH_DETAIL only: ids; fields of :detail
+local ids_with_details = {} -- those with DELETE_WITH_DETAIL
+local stale_details = {} -- their fields in :detail
 
 -- For step 3:
 local complex_settlements = {}
 
 for _ = 1, stream_count do
-    local PAGE_MARGIN = 100 -- for other jobs that the worker holds in the same range
     local args = ARGV -- a local variable is faster
-    local priority, from, to = args[next_arg], args[next_arg + 1], args[next_arg + 2]
-    local count, read_count = tonumber(args[next_arg + 3]), tonumber(args[next_arg + 4])
+    local priority = args[next_arg]
+    local lowest_id = args[next_arg + 1]
+    local highest_id = args[next_arg + 2]
+    local count = tonumber(args[next_arg + 3])
+    local read_count = tonumber(args[next_arg + 4])
     next_arg = next_arg + RDS_STREAM_ARGS
 
-    local stream, entry_ids = queue .. ':p' .. priority, {}
-    local delivery_counts = read_delivery_counts(stream, from, to, count + PAGE_MARGIN)
-    local entries_by_id = read_count > 1 and read_ahead(stream, from, to, read_count)
+    local stream = queue .. ':p' .. priority
+    local entry_ids = {}
+    local delivery_counts = read_delivery_counts(stream, consumer, lowest_id, highest_id, count)
+    local fields_by_id = read_count > 1 and read_ahead(stream, lowest_id, highest_id, read_count)
     local last_count_and_op, op, delivery_count
 
     for _ = 1, count do
-        local entry_id, count_and_op, data = args[next_arg], args[next_arg + 1], args[next_arg + 2]
+        local entry_id = args[next_arg]
+        local count_and_op = args[next_arg + 1]
+        local data = args[next_arg + 2]
         if count_and_op ~= last_count_and_op then -- consecutive settlements are usually alike
-            last_count_and_op, op = count_and_op, count_and_op % RDS_OP_RANGE
+            last_count_and_op = count_and_op
+            op = count_and_op % RDS_OP_RANGE
             delivery_count = (count_and_op - op) / RDS_OP_RANGE
         end
 
         -- If the worker's lease expired, the job may have been delivered again, even to the same
         -- worker. The entry must therefore still be pending with the same delivery count.
-        local is_valid, id = delivery_counts[entry_id] == delivery_count, nil
+        local is_valid = delivery_counts[entry_id] == delivery_count
+        local id
         if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
             id = data -- the caller sends the job id, so step 2 need not read the entry
             deleted_ids[#deleted_ids + 1] = id
@@ -164,11 +132,14 @@ for _ = 1, stream_count do
             end
         elseif is_valid then -- every other operation is left to step 3
             local settlement = {
-                op = op, data = data, priority = priority, entry_id = entry_id,
+                op = op,
+                data = data,
+                priority = priority,
+                entry_id = entry_id,
                 delivery_count = delivery_count,
             }
-            is_valid =
-                load_job_if_needed(settlement, stream, entries_by_id and entries_by_id[entry_id])
+            local fields = fields_by_id and fields_by_id[entry_id]
+            is_valid = load_job_if_needed(settlement, stream, fields)
             if is_valid then
                 id = settlement.id
                 complex_settlements[#complex_settlements + 1] = settlement
@@ -202,7 +173,8 @@ for _ = 1, stream_count do
                 jobs_to_notify[#jobs_to_notify + 1] = {priority .. ':' .. entry_id, id}
             end
         end
-        next_arg, settlement_index = next_arg + RDS_SETTLEMENT_ARGS, settlement_index + 1
+        next_arg = next_arg + RDS_SETTLEMENT_ARGS
+        settlement_index = settlement_index + 1
     end
 
     if #entry_ids > 0 then
@@ -236,7 +208,8 @@ if #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0 then
     end
     for _, settlement in ipairs(complex_settlements) do
         local op = settlement.op
-        if op == RDS_OP_DELETE_WITH_KEY or op == RDS_OP_DELETE_COORDINATED or
+        if op == RDS_OP_DELETE_WITH_KEY or
+            op == RDS_OP_DELETE_COORDINATED or
             op == RDS_OP_RETAIN_TOMBSTONE then
             delete_attachments(queue, settlement.id)
         elseif op == RDS_OP_RETRY or op == RDS_OP_MARK_DEAD then
@@ -254,15 +227,19 @@ end
 -- Most calls end here. Redis creates a script's functions again on every call, and creating those
 -- of step 3 takes longer than completing one job.
 if #complex_settlements == 0 and
-    not (may_have_delivery_data or must_notify or has_failure_hooks) then
+    not may_have_delivery_data and
+    not must_notify and
+    not has_failure_hooks then
     return final_reply()
 end
 
 -- ---- step 3: apply the complex settlements ------------------------------------------------------
 
 local has_requeued = apply_complex_settlements({
-    queue = queue, now = reply[1],
-    may_have_delivery_data = may_have_delivery_data, any_has_attachments = any_has_attachments,
+    queue = queue,
+    now = current_time(),
+    may_have_delivery_data = may_have_delivery_data,
+    any_has_attachments = any_has_attachments,
     has_rescued_jobs = uses_rare_features and call('EXISTS', queue .. ':rescued') == 1,
 }, complex_settlements)
 
@@ -278,9 +255,10 @@ for _, location_and_id in ipairs(jobs_to_notify) do
 end
 
 -- Push each failure hook, unless the settlement of its dead job was rejected.
-for hook_job_arg = next_arg, #ARGV, 1 + RDS_ITEM_ARGS do
-    if not is_rejected[tonumber(ARGV[hook_job_arg])] then
-        store_failure_hook(hook_job_arg + 1)
+for arg = next_arg, #ARGV, 1 + RDS_ITEM_ARGS do
+    local dead_job_index = tonumber(ARGV[arg])
+    if not is_rejected[dead_job_index] then
+        store_failure_hook(arg + 1)
     end
 end
 return final_reply()

@@ -22,7 +22,9 @@
 
 --- @include "includes/base"
 
-local worker, lease_ms, now = ARGV[1], tonumber(ARGV[2]), current_time()
+local worker = ARGV[1]
+local lease_ms = tonumber(ARGV[2])
+local now = current_time()
 local key = PREFIX .. ':worker_queues:' .. worker
 
 allow_writes_at_maxmemory(PREFIX)

@@ -17,13 +17,19 @@
 --- @include "includes/activity"
 --- @include "includes/base"
 
-local kind, name, since, weight, max_expired = unpack(ARGV)
-local all_queues = activity_index_key(kind, '')
+local kind = ARGV[1]
+local name = ARGV[2]
+local since = ARGV[3]
+local kept_weight = ARGV[4]
+local max_old = ARGV[5]
 
-delete_activity(kind,
-    call('ZRANGEBYSCORE', all_queues, '-inf', '(' .. since, 'LIMIT', 0, max_expired))
+local index_of_all = activity_index_key(kind, '')
+local old_ids = call('ZRANGEBYSCORE', index_of_all, '-inf', '(' .. since, 'LIMIT', 0, max_old)
+delete_activity(kind, old_ids)
+
 if name ~= '' then
     local index = activity_index_key(kind, name)
-    local kept = newest_activity_ids(index, since, '+inf', weight)
-    delete_activity(kind, call('ZRANGE', index, #kept, -1, 'REV'))
+    local kept_ids = newest_activity_ids(index, since, '+inf', kept_weight)
+    local excess_ids = call('ZRANGE', index, #kept_ids, -1, 'REV')
+    delete_activity(kind, excess_ids)
 end

@@ -16,18 +16,15 @@
 --              the caller read it; a job that has run since then counts as not found
 --
 -- Returns one result per id:
---   0               success
+--   JOBQ_OK         success
 --   JOBQ_ENOTFOUND  there is no such job in the given states
 --   JOBQ_EPENDING   it was skipped because of ARGV[3]
 --   JOBQ_ELIMIT     it cannot be retried, because its retention has ended
 --   JOBQ_EEXISTS    another job owns its unique key
 --   JOBQ_EINVAL     it cannot run now, because it waits for an attachment, such as a signal
 --
--- A job is stored as two encoded strings: `job` is what was pushed, and `meta` has its counters and
--- flags. They are in one of two places:
--- - A delayed, blocked, done or dead job is a "record" in the hash :jobs.
--- - A ready or reserved job is an entry of the stream for its priority. Its "location" is
---   "priority:entry id". The only action that applies to a ready job is deletion.
+-- A `record` is a delayed or dead job from the hash :jobs. It has two encoded strings: `job` is
+-- what was pushed, and `meta` has its counters and flags.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -37,25 +34,30 @@
 --- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/journal"
---- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/store_ready"
---- @include "includes/streams"
+--- @include "includes/unreserved_job"
 
-local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
-local skips_jobs_needing_cleanup, dry_run, drops_attachments =
-    ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
 local FIRST_ID_ARG = 10
+
+local queue = KEYS[1]
+local action = tonumber(ARGV[1])
+local states = tonumber(ARGV[2])
+local skips_jobs_needing_cleanup = ARGV[3] == '1'
+local dry_run = ARGV[4] == '1'
+local drops_attachments = ARGV[5] == '1'
 local first_deliveries_arg = FIRST_ID_ARG + tonumber(ARGV[6])
+local new_header = ARGV[7]
+local new_body = ARGV[8]
+local history_entry = ARGV[9]
 local ids = {unpack(ARGV, FIRST_ID_ARG, first_deliveries_arg - 1)}
 local known_deliveries = {unpack(ARGV, first_deliveries_arg)}
-local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
+local now = current_time()
+
 -- The unique keys of the jobs retried so far. A dry run does not store them, but must still report
 -- a conflict if two of the given jobs have the same key.
 local acquired_keys = {}
-
--- ---- the actions -------------------------------------------------------------------------------
 
 -- Returns the job with the group with which it was pushed, such as "tenant-1". If a pause or limit
 -- applied to the job, a suffix that names it was appended to the group. A retry drops the suffix,
@@ -63,7 +65,10 @@ local acquired_keys = {}
 local function with_pushed_group(job, id)
     local group = group_of(job)
     local separator = group and group:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
-    return separator and with_group(job, id, group:sub(1, separator - 1)) or job
+    if not separator then
+        return job
+    end
+    return with_group(job, id, group:sub(1, separator - 1))
 end
 
 -- Puts the edited payload, if any, into `record`, which the caller then stores. Also notes the edit
@@ -79,7 +84,8 @@ end
 -- Gives a dead job a fresh set of attempts and enqueues it. Returns its result.
 local function retry(id, record)
     local unique_key = unique_key_of(record.job)
-    if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
+    local kept_until = tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER)
+    if kept_until <= now then
         return JOBQ_ELIMIT
     end
     if unique_key then
@@ -109,7 +115,7 @@ local function retry(id, record)
             call('HSET', queue .. ':unique', unique_key, id)
         end
     end
-    return 0
+    return JOBQ_OK
 end
 
 -- Ends the delay of a job. Returns its result.
@@ -124,66 +130,26 @@ local function run_now(id, record)
         apply_edit(id, record)
         end_delay(queue, id, record)
     end
-    return 0
-end
-
--- ---- finding a job -----------------------------------------------------------------------------
-
--- Whether XPENDING lists any entry of the stream. Only such an entry can be a reserved job.
-local has_pending = memoize(function(stream) return pending_counts(stream)[1] ~= nil end)
-
--- Returns the job at a location, or nil if it is missing or a worker has reserved it.
-local function read_ready(location)
-    local priority, entry_id = split_location(location)
-    local stream = queue .. ':p' .. priority
-    local job, encoded_meta = read_entry(stream, entry_id)
-    if job and not (has_pending(stream) and worker_of(read_pending(stream, entry_id))) then
-        return {state = JOBQ_READY, location = location, job = job, meta = encoded_meta}
-    end
-end
-
--- Returns how often a job from read_job() has been delivered, which its metadata calls `fence`. A
--- stream entry cannot be updated, so the deliveries since it was added come from XPENDING.
-local function total_deliveries(found)
-    if not found.location then
-        return decode_meta(found.meta).fence
-    end
-    local priority, entry_id = split_location(found.location)
-    local _, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-    return decode_meta(found.meta, entry_id, delivery_count).fence
-end
-
--- Returns a table with the job's `state`, `job` and `meta`, or nil if it is reserved or missing.
--- The table has a `location` only if the job is in a stream. The last two arguments are the job's
--- values in the hashes :jobs and :ids, or false. locate() finds the jobs that :ids does not list.
-local function read_job(id, encoded_record, location)
-    if not encoded_record then
-        location = location or locate(queue, id)
-        return location and read_ready(location)
-    end
-    local record = decode_record(encoded_record)
-    -- A corrupt record has no readable state, so check whether it is listed as dead.
-    if record.is_corrupt and read_dead_record(queue, id) then
-        record.state = JOBQ_DEAD
-    end
-    return record
+    return JOBQ_OK
 end
 
 -- Whether the job is in one of the requested states, and has not run since the caller read it.
 local function is_selected(found, max_deliveries)
-    local has_state = has_flag(states, 2 ^ reported_state(found, now))
-    return has_state and (not max_deliveries or total_deliveries(found) <= tonumber(max_deliveries))
+    local state_bit = 2 ^ reported_state(found, now)
+    if not has_flag(states, state_bit) then
+        return false
+    end
+    return not max_deliveries or total_deliveries(queue, found) <= tonumber(max_deliveries)
 end
-
--- ---- main --------------------------------------------------------------------------------------
 
 -- Retries and "run now" are applied one by one. Deletions are collected, and applied together.
 local records = call('HMGET', queue .. ':jobs', unpack(ids))
 local locations = call('HMGET', queue .. ':ids', unpack(ids))
 local has_attachments = call('HMGET', queue .. ':attached', unpack(ids))
-local results, to_delete = {}, {}
+local results = {}
+local to_delete = {}
 for i, id in ipairs(ids) do
-    local found = read_job(id, records[i], locations[i])
+    local found = read_unreserved_job(queue, id, records[i], locations[i])
     if not found or not is_selected(found, known_deliveries[i]) then
         results[i] = JOBQ_ENOTFOUND
     elseif skips_jobs_needing_cleanup and (has_attachments[i] or is_journaled(found.job)) then
@@ -192,7 +158,7 @@ for i, id in ipairs(ids) do
     elseif action == JOBQ_UPDATE_DELETE then
         found.id = id
         to_delete[#to_delete + 1] = found
-        results[i] = 0
+        results[i] = JOBQ_OK
     elseif action == JOBQ_UPDATE_RETRY then
         results[i] = retry(id, found)
     else

@@ -29,8 +29,12 @@
 --- @include "includes/streams"
 
 local IDLE_TTL_MS = 2 * HOUR_MS -- the lifetime of :idle, as in poll.lua
-local queue_count, channel, worker = tonumber(ARGV[1]), ARGV[2], ARGV[3]
-local server_started_at, now, reply = tonumber(ARGV[4]), current_time(), {}
+local queue_count = tonumber(ARGV[1])
+local channel = ARGV[2]
+local worker = ARGV[3]
+local server_started_at = tonumber(ARGV[4])
+local now = current_time()
+local reply = {}
 
 local function time_until(at)
     return math.max(0, math.min(at - now, HOUR_MS))
@@ -62,12 +66,11 @@ local function watch_queue(queue)
     elseif round_at <= 0 then -- no round is planned
         round_at = NEVER
     end
-    return {
-        time_until(math.min(job_at, round_at)),
-        -- Only rounds are locked. If the lock ends in 5 s but a job is due in 2 s, this is 2 s.
-        time_until(math.min(job_at, round_locked_until)),
-        time_until(next_rescue_time(queue, server_started_at, worker)),
-    }
+    local due_in = time_until(math.min(job_at, round_at))
+    -- Only rounds are locked. If the lock ends in 5 s but a job is due in 2 s, this is 2 s.
+    local locked_for = time_until(math.min(job_at, round_locked_until))
+    local lease_expires_in = time_until(next_rescue_time(queue, server_started_at, worker))
+    return {due_in, locked_for, lease_expires_in}
 end
 
 allow_writes_at_maxmemory(KEYS[1])

@@ -9,14 +9,17 @@
 
 -- A `source` describes one queue:
 --
---   queue, index     its element of KEYS, and the position of that element
---   priority_digits  the priorities in use, or '' if it has no stream yet
---   has_large_jobs   whether it may have jobs above RDS_LARGE_JOB_SIZE
+--   queue            its element of KEYS
+--   index            the position of that element
+--   priority_digits  the priorities in use, such as '05' for 0 and 5, or '' if it has no stream yet
+--   has_large_jobs   whether it may have jobs so large that they must be read a few at a time
 
 -- Returns a source for each queue. Most queues of a worker are usually idle, so one command reads
 -- the settings of all.
 local function read_queue_sources(queue_count)
-    local keys, values, sources = {}, {}, {}
+    local keys = {}
+    local values = {}
+    local sources = {}
     for index = 1, queue_count do
         append_pair(keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
     end
@@ -26,22 +29,26 @@ local function read_queue_sources(queue_count)
     end
     for index = 1, queue_count do
         sources[index] = {
-            queue = KEYS[index], index = index,
-            priority_digits = values[2 * index - 1] or '', has_large_jobs = values[2 * index],
+            queue = KEYS[index],
+            index = index,
+            priority_digits = values[2 * index - 1] or '', -- `values` has a pair for each queue
+            has_large_jobs = values[2 * index],
         }
     end
     return sources
 end
 
--- Appends each queue's priorities to `reply`, and if wanted its status (queue_status.lua).
--- `started_at` is when Redis started. Returns:
+-- Appends each queue's priorities to `reply`. With `wants_status`, it also appends three values
+-- that say whether the queue's limits, schedules or flows need processing. Returns:
 --   - when maintenance is next due (0: never), which is the earliest time at which a delay, the
 --     retention of a finished job, or another worker's lease ends
 --   - whether any queue may have large jobs
-local function report_queue_sources(reply, sources, worker_id, now, started_at, wants_status)
-    local next_due, has_large_jobs = NEVER, false
+local function report_queue_sources(reply, sources, worker_id, now, server_started_at, wants_status)
+    local next_due = NEVER
+    local has_large_jobs = false
     for index = 1, #sources do
-        local source, queue = sources[index], KEYS[index]
+        local source = sources[index]
+        local queue = KEYS[index]
         -- One EXISTS saves several reads for a queue that has no delayed jobs, no retained jobs,
         -- and no state of limits, schedules or flows (the "coordinator" keys).
         local may_have_due_work =
@@ -52,7 +59,9 @@ local function report_queue_sources(reply, sources, worker_id, now, started_at, 
             append_all(reply, {queue_status(queue, now)})
         elseif wants_status then -- the status of a queue with nothing to process
             local length = #reply
-            reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
+            reply[length + 1] = 0 -- no flags
+            reply[length + 2] = 0 -- never due
+            reply[length + 3] = 0 -- not locked
         end
         if source.has_large_jobs then
             has_large_jobs = true
@@ -61,8 +70,8 @@ local function report_queue_sources(reply, sources, worker_id, now, started_at, 
         if may_have_due_work then
             next_due = math.min(next_due, next_job_time(queue))
         end
-        if source.priority_digits ~= '' then -- without a stream there is nothing to rescue
-            next_due = math.min(next_due, next_rescue_time(queue, started_at, worker_id))
+        if source.priority_digits ~= '' then -- without a stream, no worker has jobs here
+            next_due = math.min(next_due, next_rescue_time(queue, server_started_at, worker_id))
         end
     end
     return next_due < NEVER and next_due or 0, has_large_jobs

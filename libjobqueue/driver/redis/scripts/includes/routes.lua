@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Maintains the store-wide keys that list the queues and map a job id to its queue. A generated id
--- contains a tag (a short hash of its queue's name), which :tags maps to the queue. Any other id
--- has a route, an entry in :routes that names its queue.
+-- Maintains the store-wide keys through which clients find queues, and the queue of a job id:
+--
+--   :queues  a sorted set of all queue names, by when maintenance checks whether they are in use
+--   :due     a sorted set of queue names, by when their jobs next need maintenance
+--   :tags    a hash from "tag", a short hash of a queue's name, to that name. A generated job id
+--            contains its queue's tag, and so needs no entry of its own.
+--   :routes  a hash from any other job id, such as "order-7", to its queue's name
 
 --- @include "includes/base"
 
@@ -10,21 +14,28 @@
 -- the push that registered it can finish.
 local FIRST_CHECK_DELAY_MS = 600000
 
--- These two functions convert between a queue's name and its base key, "{prefix:name}", in which
--- the characters %{}: are percent-encoded. The name "\1mail" stands for the internal queue that
--- runs the failure callbacks of "mail", and has the key "{prefix:mail}:hooks". Both must match
--- keys.c.
+-- These two functions convert between a queue's name and the start of its key names, as keys.c
+-- does. PREFIX is "{prefix}".
+--
+--   mail     {prefix:mail}
+--   eu:mail  {prefix:eu%3Amail}   the characters %{}: are percent-encoded
+--   \1mail   {prefix:mail}:hooks  the internal queue that runs the failure callbacks of "mail"
 local function queue_key(name)
-    local internal, plain = name:match('^(\1?)(.*)$')
-    plain = plain:gsub('[%%{}:]', function(char) return string.format('%%%02X', char:byte()) end)
-    return PREFIX:sub(1, -2) .. ':' .. plain .. (internal == '' and '}' or '}:hooks')
+    local hooks_marker, plain_name = name:match('^(\1?)(.*)$')
+    local escaped_name = plain_name:gsub('[%%{}:]', function(char)
+        return string.format('%%%02X', char:byte())
+    end)
+    local key = PREFIX:sub(1, -2) .. ':' .. escaped_name .. '}'
+    return hooks_marker == '' and key or key .. ':hooks'
 end
 
 local function queue_name(queue)
-    local name = queue:match(':(.-)}'):gsub('%%(%x%x)', function(hex)
+    local escaped_name = queue:match(':(.-)}')
+    local name = escaped_name:gsub('%%(%x%x)', function(hex)
         return string.char(tonumber(hex, 16))
     end)
-    return queue:sub(-1) == '}' and name or '\1' .. name
+    local is_hooks_queue = queue:sub(-1) ~= '}'
+    return is_hooks_queue and '\1' .. name or name
 end
 
 -- Returns the four hexadecimal digits that generated ids contain. Must match jobq__queue_tag().
@@ -43,15 +54,15 @@ local function id_tag(id)
 end
 
 -- Adds a queue name to, or removes it from, a field of :tags or :routes. A field holds one name
--- per line.
+-- per line, because two queues can have the same tag, for example.
 local function set_membership(key, field, name, is_member)
-    local names = {is_member and name or nil}
+    local names = is_member and {name} or {}
     for other in (call('HGET', key, field) or ''):gmatch('[^\n]+') do
         if other ~= name then
             names[#names + 1] = other
         end
     end
-    if names[1] then
+    if #names > 0 then
         call('HSET', key, field, table.concat(names, '\n'))
     else
         call('HDEL', key, field)
@@ -60,8 +71,10 @@ end
 
 -- Iterates over the names of the queues that may contain a job id.
 local function candidate_queues(id)
-    local tagged = id_tag(id) and call('HGET', PREFIX .. ':tags', id_tag(id)) or ''
-    return ((call('HGET', PREFIX .. ':routes', id) or '') .. '\n' .. tagged):gmatch('[^\n]+')
+    local tag = id_tag(id)
+    local names_by_tag = tag and call('HGET', PREFIX .. ':tags', tag) or ''
+    local names_by_route = call('HGET', PREFIX .. ':routes', id) or ''
+    return (names_by_route .. '\n' .. names_by_tag):gmatch('[^\n]+')
 end
 
 local function register_queue(name)
@@ -72,13 +85,16 @@ end
 -- The remaining functions update store-wide keys from a queue's script. On a Cluster those keys
 -- are in another hash slot, and the client updates them instead.
 
-local name_of_queue, tag_of_queue = {}, {} -- computed once per script, not per job
+-- Computed once per script, not per job.
+local name_of_queue = {}
+local tag_of_queue = {}
 
 -- Stores a route for a job, unless the tag in its id already leads to the queue.
 local function add_route(queue, id)
     if IS_CLUSTER then
         return
-    elseif not name_of_queue[queue] then
+    end
+    if not name_of_queue[queue] then
         name_of_queue[queue] = queue_name(queue)
         tag_of_queue[queue] = queue_tag(name_of_queue[queue])
     end
@@ -87,6 +103,7 @@ local function add_route(queue, id)
     end
 end
 
+-- The arguments are job ids.
 local function remove_routes(...)
     if not IS_CLUSTER then
         call('HDEL', PREFIX .. ':routes', ...)

@@ -11,7 +11,8 @@
 --   AWAIT               run again when a signal arrives, or after a timeout
 --   MARK_DEAD           failed for good
 --   BLOCK               wait until a concurrency or rate limit lets the job run
---   REQUEUE*            give the job back, at its old position
+--   REQUEUE             give the job back, at its old position
+--   REQUEUE_RESCUED     the same, for a job that was recovered from a worker whose lease expired
 --   PROGRESS, STARTED   still reserved; store its progress, or that it has started
 --   RELEASE_KEY         still reserved; release its unique key
 --
@@ -36,52 +37,59 @@
 --- @include "includes/streams"
 --- @include "includes/unique_key"
 
--- Stores a job in its new state. The operand, with all times in milliseconds, is:
---   RETRY      the delay
---   AWAIT      the timeout
---   MARK_DEAD  the retention * RDS_REASON_RANGE + the reason
---   RETAIN*    the retention
+-- Stores a job that has left its stream in its new state.
 local function store_settled_job(context, records, settlement)
-    local op, id = settlement.op, settlement.id
-    local meta = take_delivery_state(context, settlement) -- first: a result replaces the progress
+    local op = settlement.op
+    local id = settlement.id
+
+    -- The job's last progress and its result are stored in the same field. The first call collects
+    -- the progress and the second the result, which therefore wins.
+    local meta = take_delivery_state(context, settlement)
     local has_details, operand, counters, result, group, revision =
         decode_and_collect_changes(id, settlement.data)
-    meta.has_detail = meta.has_detail or has_details
-    if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
-        meta.counters = counters
-    end
+    meta.has_detail = meta.has_detail or has_details -- an error, history or result is stored
 
     if op == RDS_OP_RETRY then
-        settle_as_retry(context, records, settlement, meta, operand, revision)
+        local delay_ms = operand
+        meta.counters = counters
+        settle_as_retry(context, records, settlement, meta, delay_ms, revision)
     elseif op == RDS_OP_AWAIT then
         -- awaited_key() is nil if the signal has already arrived, and the job then runs at once.
-        local delay_ms = awaited_key(context.queue, id) and operand or 0
-        settle_as_retry(context, records, settlement, meta, delay_ms, revision)
-    elseif op == RDS_OP_MARK_DEAD then
+        local timeout_ms = awaited_key(context.queue, id) and operand or 0
+        meta.counters = counters
+        settle_as_retry(context, records, settlement, meta, timeout_ms, revision)
+    elseif op == RDS_OP_MARK_DEAD then -- the operand packs two numbers
+        local reason = operand % RDS_REASON_RANGE
         local retention_ms = math.floor(operand / RDS_REASON_RANGE)
-        settle_as_dead(context, records, settlement, meta, operand % RDS_REASON_RANGE, retention_ms)
+        meta.counters = counters
+        settle_as_dead(context, records, settlement, meta, reason, retention_ms)
     elseif op == RDS_OP_BLOCK then
         settle_as_blocked(context, settlement, meta, group)
     else -- RETAIN or RETAIN_TOMBSTONE
-        settle_as_retained(context, records, settlement, meta, operand, result)
+        local retention_ms = operand
+        settle_as_retained(context, records, settlement, meta, retention_ms, result)
     end
 end
 
 -- Returns whether a job was requeued. Most writes are collected, and made together at the end.
 local function apply_complex_settlements(context, settlements)
-    local queue, has_requeued = context.queue, false
+    local queue = context.queue
+    local has_requeued = false
     local records = new_record_batch() -- jobs that become delayed, done or dead
     skip_journal_wakeup(queue) -- the calling worker processes the resulting job events itself
 
     for i = 1, #settlements do
         local settlement = settlements[i]
-        local op, data, id = settlement.op, settlement.data, settlement.id
+        local op = settlement.op
+        local data = settlement.data
+        local id = settlement.id
         if op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then
             -- Redis cannot mark an entry as unread. The entry therefore passes to the placeholder
             -- consumer REQUEUED or RESCUED, from which the next worker claims it.
-            call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
-                op == RDS_OP_REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
-            if data ~= '' then
+            local stream = queue .. ':p' .. settlement.priority
+            local placeholder = op == RDS_OP_REQUEUE and REQUEUED or RESCUED
+            call('XCLAIM', stream, GROUP, placeholder, 0, settlement.entry_id, 'JUSTID')
+            if data ~= '' then -- an error or history entry to store
                 decode_and_collect_changes(id, data)
             end
             has_requeued = true

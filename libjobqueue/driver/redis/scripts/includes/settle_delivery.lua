@@ -7,8 +7,8 @@
 --   :delivery  its cancel request, its progress, and whether it has started
 --   :rescued   its counters, if it was recovered from a worker whose lease expired
 --
--- Both are usually empty, and `context` says whether they are worth reading. settle_complex.lua
--- describes `context` and `settlement`.
+-- A `settlement` is a worker's report about one job, with the job's stream entry. `context` has the
+-- queue, and flags that say whether the two hashes, which are usually empty, are worth reading.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -23,38 +23,52 @@ end
 
 -- Returns the job's "admission" flags, which say how it counts against a limit; 0 = not at all.
 local function settlement_admission(context, settlement)
-    local encoded_meta = context.may_have_delivery_data and
-        current_meta(context.queue, settlement_location(settlement), settlement.meta) or
-        settlement.meta
-    return encoded_meta == '' and 0 or admission_of(encoded_meta)
+    local encoded_meta = settlement.meta
+    if context.may_have_delivery_data then -- add whether the job has started
+        encoded_meta = current_meta(context.queue, settlement_location(settlement), encoded_meta)
+    end
+    if encoded_meta == '' then -- a newly pushed job
+        return 0
+    end
+    return admission_of(encoded_meta)
 end
 
 -- Returns a positive number if someone has asked to cancel the job, and otherwise 0.
 local function settlement_cancel_request(context, settlement)
-    return context.may_have_delivery_data and
-        cancel_request(context.queue, settlement_location(settlement), settlement.meta) or
-        cancel_of(settlement.meta)
+    local request
+    if context.may_have_delivery_data then
+        request = cancel_request(context.queue, settlement_location(settlement), settlement.meta)
+    end
+    return request or cancel_of(settlement.meta)
 end
 
 -- Returns the decoded metadata of a job that leaves its stream. :rescued and :delivery are keyed by
 -- the job's location, which is about to become invalid. The counters in :rescued therefore move
--- into the metadata, and the progress in :delivery moves to :detail.
+-- into the metadata, and the progress in :delivery is kept as the job's result.
 local function take_delivery_state(context, settlement)
     local queue = context.queue
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
-    meta.has_attachments = meta.has_attachments or
-        context.any_has_attachments and job_has_attachments(queue, settlement.id)
-    local rescue_counters = context.has_rescued_jobs and
-        call('HGET', queue .. ':rescued', settlement_location(settlement))
-    if rescue_counters then
-        call('HDEL', queue .. ':rescued', settlement_location(settlement))
-        merge_rescue_counters(meta, rescue_counters)
+    if context.any_has_attachments and not meta.has_attachments then
+        -- This run may have saved the job's first attachment, such as the result of a step.
+        meta.has_attachments = job_has_attachments(queue, settlement.id)
     end
-    local progress = context.may_have_delivery_data and
-        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. settlement_location(settlement))
-    if progress then
-        collect_result(settlement.id, progress)
-        meta.has_detail = true
+
+    if context.has_rescued_jobs then
+        local location = settlement_location(settlement)
+        local rescue_counters = call('HGET', queue .. ':rescued', location)
+        if rescue_counters then
+            call('HDEL', queue .. ':rescued', location)
+            merge_rescue_counters(meta, rescue_counters)
+        end
+    end
+
+    if context.may_have_delivery_data then
+        local location = settlement_location(settlement)
+        local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+        if progress then
+            collect_result(settlement.id, progress)
+            meta.has_detail = true -- tells readers to look for the result
+        end
     end
     return meta
 end

@@ -14,32 +14,50 @@
 -- Any remaining bytes are a "revision", the new payload of a retry (settle_retry.lua).
 local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
 
-local new_details = {} -- fields and values to write
-local extended_histories, new_history_entries = {}, {} -- fields to append to; the entry for each
-local obsolete_histories = {} -- fields to delete, because a new error includes the history
+local new_details = {} -- field, value, field, value, ...
+
+-- A job's history lists its attempts. The field HISTORY_PREFIX .. id has only the entries since the
+-- last error, because the worker encodes the earlier ones together with that error.
+local extended_histories = {} -- the fields that get a new entry
+local new_history_entries = {} -- the entry for each of those fields
+local obsolete_histories = {} -- the fields that a new error replaces
 
 local function collect_result(id, result)
     append_pair(new_details, RESULT_PREFIX .. id, result)
 end
 
 -- Decodes CHANGES_FORMAT, and collects the error, history entry and result for :detail. Returns:
---   whether anything was collected, operand, counters, result or false, group or '', revision or ''
+--   - whether anything was collected
+--   - the operand
+--   - the counters
+--   - the result, or false
+--   - the job's new group, whose limits it must wait for, or ''
+--   - the revision, or ''
 local function decode_and_collect_changes(id, data)
-    local operand, counters, has_error, err, has_history, history_entry, has_result, result, _,
-        group, revision_start = struct.unpack(CHANGES_FORMAT, data)
+    local operand, counters,
+        has_error, err,
+        has_history, history_entry,
+        has_result, result,
+        _has_group, group,
+        revision_start = struct.unpack(CHANGES_FORMAT, data)
+
     if has_error == 1 then
         append_pair(new_details, ERROR_PREFIX .. id, err)
         obsolete_histories[#obsolete_histories + 1] = HISTORY_PREFIX .. id
     end
     if has_history == 1 then
         local count = #extended_histories + 1
-        extended_histories[count], new_history_entries[count] = HISTORY_PREFIX .. id, history_entry
+        extended_histories[count] = HISTORY_PREFIX .. id
+        new_history_entries[count] = history_entry
     end
     if has_result == 1 then
         collect_result(id, result)
+    else
+        result = false
     end
-    return has_error + has_history + has_result > 0, operand, counters, has_result == 1 and result,
-        group, data:sub(revision_start)
+
+    local has_details = has_error == 1 or has_history == 1 or has_result == 1
+    return has_details, operand, counters, result, group, data:sub(revision_start)
 end
 
 local function write_collected_details(queue)

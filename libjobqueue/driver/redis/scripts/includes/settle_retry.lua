@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores a reserved job that must run again: a retry, or a job that is blocked until a limit lets
--- it run. Its stream entry has already been deleted. settle_complex.lua calls these functions, and
--- describes `context` and `settlement`.
+-- it run. Its stream entry has already been deleted. A `settlement` is the worker's report, with
+-- the job's `id`, `priority` and encoded `job`. `context` has the `queue` and the time `now`.
 --
 -- Suppose that the jobs of the group "customer:7" may run only two at a time. A job that has one of
 -- the two slots has nonzero `admission` flags, so
@@ -21,10 +21,6 @@
 --- @include "includes/store_ready"
 --- @include "includes/store_record"
 
--- A "revision" is the new payload that a framework may give to a retry. It has the priority,
--- the optional strings group and header, and then the body.
-local REVISION_FORMAT = '<BBI4c0BI4c0'
-
 local undelayed_jobs = {} -- jobs that become ready or blocked
 local retried_meta_by_id = {} -- for :retrying, the index of jobs that wait for another try
 
@@ -32,32 +28,43 @@ local retried_meta_by_id = {} -- for :retrying, the index of jobs that wait for 
 -- job. A job with a group becomes blocked, and any other job ready. A nonzero `admission` puts the
 -- job at the front of its group, because it has already waited for its turn.
 local function add_undelayed(settlement, encoded_meta, admission)
-    settlement.meta = admission > 0 and with_admission(encoded_meta, admission) or encoded_meta
+    if admission > 0 then
+        encoded_meta = with_admission(encoded_meta, admission)
+    end
+    settlement.meta = encoded_meta
     undelayed_jobs[#undelayed_jobs + 1] = settlement
 end
 
 -- Gives a retried job a new priority, payload and perhaps group. Returns the admission flags that
 -- it keeps. This overwrites settlement.priority, which invalidates settlement_location().
 local function apply_revision(queue, settlement, revision, admission)
-    local priority, _, group, has_header, header, body_start =
+    -- A "revision" is the new payload that a framework may give to a retry. It has the priority,
+    -- the optional strings group and header, and then the body.
+    local REVISION_FORMAT = '<BBI4c0BI4c0'
+    local priority, _has_group, group, has_header, header, body_start =
         struct.unpack(REVISION_FORMAT, revision)
     if group ~= '' then -- the job gives up its slot in the old group
         journal_change(queue, settlement.job, admission, 0)
-        settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
+        settlement.job = with_group(settlement.job, settlement.id, group)
+        admission = 0
     end
     settlement.priority = priority
-    settlement.job =
-        with_payload(settlement.job, has_header == 1 and header, revision:sub(body_start))
+    local new_header = has_header == 1 and header
+    settlement.job = with_payload(settlement.job, new_header, revision:sub(body_start))
     return admission
 end
 
 -- Schedules a job's next run, after `delay_ms` or at once. A delayed job is added to `records`, a
 -- batch that the caller stores.
 local function settle_as_retry(context, records, settlement, meta, delay_ms, revision)
-    local queue, now = context.queue, context.now
-    -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
+    local queue = context.queue
+    local now = context.now
     local cancel = settlement_cancel_request(context, settlement)
-    meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
+    if cancel > JOBQ_CANCEL_NONE then
+        meta.available_at = now -- skip the delay, so that a worker cancels the job promptly
+    else
+        meta.available_at = now + math.max(delay_ms, 0)
+    end
     retried_meta_by_id[settlement.id] = meta
     local encoded_meta = encode_meta(meta, cancel)
     local admission = settlement_admission(context, settlement)
@@ -65,16 +72,17 @@ local function settle_as_retry(context, records, settlement, meta, delay_ms, rev
         admission = apply_revision(queue, settlement, revision, admission)
     end
 
-    -- The job stops counting against its limits. Only JOBQ_ADMISSION_ORDERED stays: in a group that
-    -- runs in strict order, it keeps later jobs from overtaking the retry.
-    local kept_admission =
-        has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
+    -- The job gives up its slot. In a group that runs in strict order it keeps its turn, however,
+    -- so that later jobs do not overtake the retry.
+    local keeps_turn = has_flag(admission, JOBQ_ADMISSION_ORDERED)
     if meta.available_at > now then
+        local kept_admission = keeps_turn and JOBQ_ADMISSION_ORDERED or 0
         journal_change(queue, settlement.job, admission, kept_admission)
         add_delayed(records, settlement.id, settlement.priority,
             with_admission(encoded_meta, kept_admission), settlement.job, meta.available_at)
-    elseif kept_admission > 0 then
-        add_undelayed(settlement, encoded_meta, admission) -- journaled when the job is blocked
+    elseif keeps_turn then
+        -- make_ready_or_block() will free the slot when it puts the job at the front of its group.
+        add_undelayed(settlement, encoded_meta, admission)
     else
         journal_change(queue, settlement.job, admission, 0)
         add_undelayed(settlement, encoded_meta, 0)
@@ -87,7 +95,8 @@ local function settle_as_blocked(context, settlement, meta, group)
     local admission = settlement_admission(context, settlement)
     if group ~= '' then -- the job gives up its slot in the old group
         journal_change(context.queue, settlement.job, admission, 0)
-        settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
+        settlement.job = with_group(settlement.job, settlement.id, group)
+        admission = 0
     end
     add_undelayed(settlement, encode_meta(meta, cancel), admission)
 end

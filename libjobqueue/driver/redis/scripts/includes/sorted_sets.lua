@@ -4,6 +4,7 @@
 
 --- @include "includes/base"
 
+-- Returns nil if the set is empty. ZRANGE replies with {member, score}.
 local function lowest_score(key)
     return tonumber(call('ZRANGE', key, '0', '0', 'WITHSCORES')[2])
 end
@@ -11,7 +12,8 @@ end
 -- Whether member a sorts after member b. Lua's own string comparison depends on the locale.
 local function sorts_after(a, b)
     for i = 1, math.min(#a, #b) do
-        local byte_a, byte_b = a:byte(i), b:byte(i)
+        local byte_a = a:byte(i)
+        local byte_b = b:byte(i)
         if byte_a ~= byte_b then
             return byte_a > byte_b
         end
@@ -22,10 +24,12 @@ end
 -- Counts the members that sort before a score and member. Uses binary search, because thousands
 -- of members may have the same score.
 local function count_before(key, score, member)
-    local low, high = call('ZCOUNT', key, '-inf', '(' .. score), call('ZCOUNT', key, '-inf', score)
+    local low = call('ZCOUNT', key, '-inf', '(' .. score) -- the first rank with this score
+    local high = call('ZCOUNT', key, '-inf', score) -- the first rank with a higher score
     while low < high do
         local middle = math.floor((low + high) / 2)
-        if sorts_after(member, call('ZRANGE', key, middle, middle)[1]) then
+        local middle_member = call('ZRANGE', key, middle, middle)[1]
+        if sorts_after(member, middle_member) then
             low = middle + 1
         else
             high = middle

@@ -9,7 +9,7 @@
 --   :ids               a hash from the id of a job in a stream to its location, "priority:entry id"
 --   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
 --   :delayed           a sorted set of ids by due time
---   :next_due          a copy of the earliest due time
+--   :next_due          the earliest due time, as a string that a push can read cheaply
 --
 -- A job that has a group, such as a customer, does not become ready directly. It is blocked until
 -- the group's concurrency and rate limits allow it to run (includes/blocked.lua).
@@ -35,7 +35,7 @@ local function register_with_priorities(queue, digits)
     end
 end
 
-local checked_streams = {}
+local checked_streams = {} -- so that a script checks each stream only once
 
 -- Creates the stream of a priority, with its consumer group, on first use.
 local function ensure_stream(queue, priority)
@@ -65,14 +65,15 @@ end
 -- Makes up to 1000 jobs ready, or blocked if they have a group. Each job is a table with the fields
 -- `id`, `priority`, `meta` (encoded) and `job`.
 local function make_ready_or_block(queue, records)
-    local ids_and_locations, grouped = {}, {}
+    local ids_and_locations = {}
+    local grouped = {}
     for _, record in ipairs(records) do
         if group_of(record.job) then
             grouped[#grouped + 1] = record
         else
             ensure_stream(queue, record.priority)
-            append_pair(ids_and_locations, record.id,
-                append_entry(queue, record.priority, record.job, 'm', record.meta))
+            local location = append_entry(queue, record.priority, record.job, 'm', record.meta)
+            append_pair(ids_and_locations, record.id, location)
         end
     end
     call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
@@ -83,7 +84,8 @@ end
 
 -- Makes up to `limit` due jobs ready or blocked, in order of due time. Returns their number.
 local function promote_due_jobs(queue, limit)
-    local delayed, records = queue .. ':delayed', {}
+    local delayed = queue .. ':delayed'
+    local records = {}
     local due = call('ZRANGEBYSCORE', delayed, '-inf', current_time(), 'LIMIT', 0, limit)
     if #due > 0 then
         for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(due))) do
@@ -135,5 +137,6 @@ local function end_delay(queue, id, record)
     local encoded_meta = with_available_time(record.meta, due_at)
     delete_waiting_record(queue, id, record)
     store_ready_or_blocked(queue, id, record.priority, encoded_meta, record.job)
+    -- A job that has waited to retry one of its steps no longer counts as retrying.
     update_retrying(queue, {[id] = decode_meta(encoded_meta)})
 end

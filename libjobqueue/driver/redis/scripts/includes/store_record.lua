@@ -6,7 +6,7 @@
 --
 --   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
 --   :delayed           a sorted set of ids by due time
---   :next_due          a copy of the earliest due time
+--   :next_due          the earliest due time, as a string that a push can read cheaply
 --   :dead, :cancelled  sorted sets of ids by time of death
 --   :done, :expiry     sorted sets of ids by time of deletion; :expiry also has dead jobs
 --   :retrying          a sorted set of the ids of jobs that are being retried after a failure
@@ -29,11 +29,11 @@ local function announce_due_time(queue, due_at)
     end
 end
 
--- Stores one record, without adding it to a sorted set.
--- `...` are the arguments of encode_record(): metadata, priority, state, reason of death, time (of
--- death or deletion) and job. The reason and the time are 0 where they do not apply.
-local function store_record(queue, id, ...)
-    call('HSET', queue .. ':jobs', id, encode_record(...))
+-- Stores one record, without adding it to a sorted set. `reason` is why a job is dead, and `time`
+-- is when it died or, for a done job, when it will be deleted. Both are 0 where they do not apply.
+local function store_record(queue, id, encoded_meta, priority, state, reason, time, job)
+    local record = encode_record(encoded_meta, priority, state, reason, time, job)
+    call('HSET', queue .. ':jobs', id, record)
     call('HDEL', queue .. ':ids', id)
 end
 
@@ -58,14 +58,17 @@ local function new_record_batch()
         finished_ids = {}, -- of the done and dead jobs
         fields = {}, -- the HSET arguments for :jobs
         -- The ZADD arguments for the sorted sets of these names:
-        delayed = {}, done = {}, dead = {}, cancelled = {}, expiry = {},
+        delayed = {},
+        done = {},
+        dead = {},
+        cancelled = {},
+        expiry = {},
     }
 end
 
--- `...` are as for store_record().
-local function add_record(batch, id, ...)
+local function add_record(batch, id, encoded_meta, priority, state, reason, time, job)
     batch.ids[#batch.ids + 1] = id
-    append_pair(batch.fields, id, encode_record(...))
+    append_pair(batch.fields, id, encode_record(encoded_meta, priority, state, reason, time, job))
 end
 
 -- Appends a score (`time`) and an id to a list of ZADD arguments. The list also has named fields:
@@ -75,7 +78,8 @@ end
 --                          consecutive jobs usually share a time
 local function add_member(zadd_args, time, id)
     if time ~= zadd_args.last_time then
-        zadd_args.last_time, zadd_args.last_score = time, string.format('%.0f', time)
+        zadd_args.last_time = time
+        zadd_args.last_score = string.format('%.0f', time)
         zadd_args.lowest = math.min(zadd_args.lowest or time, time)
     end
     append_pair(zadd_args, zadd_args.last_score, id)
@@ -97,7 +101,11 @@ end
 local function add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
     add_record(batch, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
     table.insert(batch.finished_ids, id)
-    add_member(reason == JOBQ_REASON_CANCELLED and batch.cancelled or batch.dead, now, id)
+    if reason == JOBQ_REASON_CANCELLED then
+        add_member(batch.cancelled, now, id)
+    else
+        add_member(batch.dead, now, id)
+    end
     if retention_ms > 0 then
         add_member(batch.expiry, now + retention_ms, id)
     end
@@ -108,7 +116,7 @@ local function store_records(queue, batch)
     call_in_chunks('HSET', queue .. ':jobs', batch.fields)
     call_in_chunks('HDEL', queue .. ':ids', batch.ids) -- a record has no location in a stream
 
-    if batch.delayed.lowest then
+    if #batch.delayed > 0 then
         announce_due_time(queue, batch.delayed.lowest)
         call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
     end
@@ -123,16 +131,15 @@ local function store_records(queue, batch)
         end
     end
 
-    if batch.expiry.lowest then
+    if #batch.expiry > 0 then -- includes every done job
         call_in_chunks('ZADD', queue .. ':done', batch.done)
         call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)
         schedule_maintenance(queue, batch.expiry.lowest) -- which deletes the expired jobs
     end
 end
 
--- Takes the arguments of add_dead().
-local function store_dead(queue, ...)
+local function store_dead(queue, id, priority, encoded_meta, job, reason, now, retention_ms)
     local batch = new_record_batch()
-    add_dead(batch, ...)
+    add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
     store_records(queue, batch)
 end

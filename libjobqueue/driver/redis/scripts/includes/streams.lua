@@ -5,7 +5,7 @@
 --
 -- Admitted jobs (those that have waited for a limit and may now run) go before the others of their
 -- priority, but a stream can only be appended to. They are therefore in the streams :p10 to :p19.
--- Wherever a `priority` identifies a stream, it is the number in the stream's name.
+-- A "stream number" is the number in a stream's name: 3 and 13 both hold jobs of priority 3.
 --
 -- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
 -- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
@@ -15,7 +15,9 @@
 
 --- @include "includes/base"
 
-local GROUP, REQUEUED, RESCUED = 'workers', 'requeued', 'rescued'
+local GROUP = 'workers'
+local REQUEUED = 'requeued'
+local RESCUED = 'rescued'
 
 -- Like call(), but returns {err = message} if the stream or consumer group is missing, or the group
 -- already exists. Callers can treat that table as an empty list. Any other error aborts the script,
@@ -38,7 +40,7 @@ local function worker_of(consumer)
     return consumer and consumer:match('^w(.*)')
 end
 
--- Returns the priority and the entry id in a location, which has the form "priority:entry id".
+-- Returns the stream number and the entry id in a job's location, such as "3:1700000000000-0".
 local function split_location(location)
     local colon = location:find(':', 1, true) or 2 -- a corrupt location must not abort the script
     return location:sub(1, colon - 1), location:sub(colon + 1)
@@ -46,8 +48,12 @@ end
 
 -- Whether entry id `a` is lower than `b`. An entry id is "milliseconds-sequence".
 local function entry_precedes(a, b)
-    local a_ms, b_ms = tonumber(a:match('^%d+')), tonumber(b:match('^%d+'))
-    return a_ms < b_ms or (a_ms == b_ms and tonumber(a:match('%d+$')) < tonumber(b:match('%d+$')))
+    local a_ms = tonumber(a:match('^%d+'))
+    local b_ms = tonumber(b:match('^%d+'))
+    if a_ms ~= b_ms then
+        return a_ms < b_ms
+    end
+    return tonumber(a:match('%d+$')) < tonumber(b:match('%d+$'))
 end
 
 -- Returns the job and the encoded metadata in an entry's fields. An entry without a job, written
@@ -66,16 +72,20 @@ end
 
 -- Returns the job and the encoded metadata of an entry, or nil if it does not exist.
 local function read_entry(stream, entry_id)
-    local entry = entry_id:find('^%d+%-%d+$') and call('XRANGE', stream, entry_id, entry_id)[1]
+    local is_valid_id = entry_id:find('^%d+%-%d+$') -- XRANGE would fail for any other
+    local entry = is_valid_id and call('XRANGE', stream, entry_id, entry_id)[1]
     if entry then
-        return decode_entry(entry[2])
+        local fields = entry[2]
+        return decode_entry(fields)
     end
 end
 
 -- Returns the consumer (nil if the entry is not pending) and the delivery count of an entry.
 local function read_pending(stream, entry_id)
     local pending = try_call('XPENDING', stream, GROUP, entry_id, entry_id, 1)[1] or {}
-    return pending[2], pending[4] or 0
+    local consumer = pending[2]
+    local delivery_count = pending[4] or 0
+    return consumer, delivery_count
 end
 
 -- Returns the job of an entry if `consumer` still holds it with that delivery count, otherwise nil.
@@ -93,7 +103,8 @@ end
 
 -- Returns one row {consumer, number of pending entries} per consumer.
 local function pending_counts(stream)
-    return try_call('XPENDING', stream, GROUP)[4] or {}
+    local summary = try_call('XPENDING', stream, GROUP) -- total, first id, last id, consumers
+    return summary[4] or {}
 end
 
 -- Returns a field of XINFO GROUPS, or nil if the group is missing.
@@ -118,17 +129,19 @@ end
 
 -- Returns a sort key for a stream number. The stream with the higher key is served first, which
 -- gives the order :p19, :p9, :p18, :p8 and so on.
-local function precedence(priority)
-    return 2 * (priority % RDS_PRIORITIES) + math.floor(priority / RDS_PRIORITIES)
+local function precedence(stream_number)
+    local priority = stream_number % RDS_PRIORITIES
+    local is_admitted = tonumber(stream_number) >= RDS_PRIORITIES
+    return is_admitted and 2 * priority + 1 or 2 * priority
 end
 
 -- Returns the character that stands for a stream in the key :priorities.
-local function digit_of(priority)
-    return ('0123456789ABCDEFGHIJ'):sub(priority + 1, priority + 1)
+local function digit_of(stream_number)
+    return ('0123456789ABCDEFGHIJ'):sub(stream_number + 1, stream_number + 1)
 end
 
 -- Returns the streams in use, in the order in which they are served. `digits` is the value of the
--- key :priorities, and has a base-20 digit for each stream.
+-- key :priorities, and has a base-20 digit for each stream: '0D3' gives {13, 3, 0}.
 local function decode_priorities(digits)
     if #digits <= 1 then -- most queues use one priority, or none yet
         return {tonumber(digits, RDS_STREAMS)}
@@ -150,12 +163,15 @@ local function priorities(queue)
 end
 
 local function has_ready_jobs(queue)
-    for _, priority in ipairs(priorities(queue)) do
-        local stream = queue .. ':p' .. priority
-        if call('XLEN', stream) > 0 and
-            (entries_after(stream, last_delivered_id(stream) or '0-0', 1)[1] or
-                pending_of(stream, REQUEUED, 1)[1] or pending_of(stream, RESCUED, 1)[1]) then
-            return true
+    for _, stream_number in ipairs(priorities(queue)) do
+        local stream = queue .. ':p' .. stream_number
+        if call('XLEN', stream) > 0 then
+            local unread = entries_after(stream, last_delivered_id(stream) or '0-0', 1)
+            if #unread > 0 or
+                #pending_of(stream, REQUEUED, 1) > 0 or
+                #pending_of(stream, RESCUED, 1) > 0 then
+                return true
+            end
         end
     end
     return false
@@ -164,10 +180,11 @@ end
 -- Returns the number of jobs that count towards the queue's capacity. Done and cancelled jobs do
 -- not.
 local function queue_size(queue)
-    local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':blocked') +
+    local size = call('ZCARD', queue .. ':delayed') +
+        call('ZCARD', queue .. ':blocked') +
         call('ZCARD', queue .. ':dead')
-    for _, priority in ipairs(priorities(queue)) do
-        size = size + call('XLEN', queue .. ':p' .. priority)
+    for _, stream_number in ipairs(priorities(queue)) do
+        size = size + call('XLEN', queue .. ':p' .. stream_number)
     end
     return size
 end

@@ -23,16 +23,22 @@ local function release_unique_key(queue, unique_key, id)
         return
     end
     local successor = call('HGET', queue .. ':successor', unique_key)
-    local is_owner = call('HGET', queue .. ':unique', unique_key) == id
-    if is_owner then
-        call('HDEL', queue .. ':unique', unique_key)
+    local owner = call('HGET', queue .. ':unique', unique_key)
+    if id ~= owner then
+        if id == successor then
+            call('HDEL', queue .. ':successor', unique_key)
+        end
+        return
     end
-    if successor and (is_owner or successor == id) then
-        call('HDEL', queue .. ':successor', unique_key)
+
+    call('HDEL', queue .. ':unique', unique_key)
+    if not successor then
+        return
     end
 
     -- Pass the key on to the successor.
-    local record = is_owner and successor and read_record(queue, successor)
+    call('HDEL', queue .. ':successor', unique_key)
+    local record = read_record(queue, successor)
     if not record then
         return
     end
@@ -42,8 +48,8 @@ local function release_unique_key(queue, unique_key, id)
         store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
     else
         delete_waiting_record(queue, successor, record)
-        -- store_ready_or_blocked() would also move other due jobs into the streams. That must not
-        -- happen here, because the caller may have read their records and be about to delete them.
+        -- Only this job may move. store_ready_or_blocked() would also move all other due jobs,
+        -- whose records the caller may have read and be about to delete.
         record.id = successor
         make_ready_or_block(queue, {record})
     end

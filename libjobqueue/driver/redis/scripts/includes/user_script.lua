@@ -18,29 +18,43 @@ local function restrict_to_slot(queue)
         return ...
     end
     return setmetatable({
-        -- Not call(), whose repairs would rename a key that the code has merely misused.
+        -- Our own call() would take a key of the wrong type for damaged, and rename it.
         call = function(...) return redis.call(check_keys(...)) end,
         pcall = function(...) return redis.pcall(check_keys(...)) end,
     }, {__index = redis})
+end
+
+-- Converts a failure, which is a string or a table {err = message}, to an error reply.
+local function user_script_error(label, failure)
+    local message
+    if type(failure) == 'table' then
+        message = failure.err or 'unknown error'
+    else
+        message = tostring(failure)
+    end
+
+    -- These errors describe the server's state, not the code, so the client may retry.
+    for _, code in ipairs({'OOM ', 'READONLY ', 'MISCONF ', 'NOREPLICAS '}) do
+        if message:find(code, 1, true) == 1 then
+            return {err = message}
+        end
+    end
+    return {err = 'USERSCRIPT the ' .. label .. ' failed: ' .. message:gsub('[\r\n]', ' ')}
 end
 
 -- Runs `source` with the queue's base key as KEYS[1] and `args` as ARGV. `label` names the code in
 -- error messages. Returns true and the code's result, or false and an error reply.
 local function run_user_script(label, source, queue, args)
     local chunk, syntax_error = loadstring('local redis, KEYS, ARGV = ...; ' .. source, '=script')
-    local ok, value = false, syntax_error
-    if chunk then
-        ok, value = pcall(chunk, IS_CLUSTER and restrict_to_slot(queue) or redis, {queue}, args)
+    if not chunk then
+        return false, user_script_error(label, syntax_error)
     end
-    if ok and (type(value) ~= 'table' or not value.err) then
-        return true, value
+
+    local redis_api = IS_CLUSTER and restrict_to_slot(queue) or redis
+    local ok, value = pcall(chunk, redis_api, {queue}, args)
+    local is_error_reply = type(value) == 'table' and value.err
+    if not ok or is_error_reply then
+        return false, user_script_error(label, value)
     end
-    local message = type(value) == 'table' and (value.err or 'unknown error') or tostring(value)
-    -- These errors describe the server's state, not the code, so the client may retry.
-    for _, code in ipairs({'OOM ', 'READONLY ', 'MISCONF ', 'NOREPLICAS '}) do
-        if message:find(code, 1, true) == 1 then
-            return false, {err = message}
-        end
-    end
-    return false, {err = 'USERSCRIPT the ' .. label .. ' failed: ' .. message:gsub('[\r\n]', ' ')}
+    return true, value
 end
