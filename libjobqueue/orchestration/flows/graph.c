@@ -159,8 +159,9 @@ static int fill_dependencies(jobq__graph *graph)
 {
     for (size_t i = 0; i < graph->count; i++) {
         jobq__graph_member *member = &graph->members[i];
+        const size_t max_dependencies = member->key ? member->after_count : 1;
 
-        member->dependencies = allocate_array(graph, member->after_count + 1, sizeof(size_t));
+        member->dependencies = allocate_array(graph, max_dependencies, sizeof(size_t));
         if (!member->dependencies)
             return jobq__error_nomem();
         if (!member->key && i > 0)
@@ -286,24 +287,24 @@ static int inherit_tags_and_reject_cycles(jobq__graph *graph)
 {
     size_t *unmet = allocate_array(graph, graph->count, sizeof(*unmet));
     size_t *startable = allocate_array(graph, graph->count, sizeof(*startable));
-    size_t count = 0;
+    size_t startable_count = 0;
 
     if (!unmet || !startable)
         return jobq__error_nomem();
     for (size_t i = 0; i < graph->count; i++) {
         unmet[i] = graph->members[i].dependency_count;
         if (unmet[i] == 0)
-            startable[count++] = i;
+            startable[startable_count++] = i;
     }
-    while (count > 0) {
-        jobq__graph_member *member = &graph->members[startable[--count]];
+    while (startable_count > 0) {
+        jobq__graph_member *member = &graph->members[startable[--startable_count]];
         const int rc = inherit_tags(graph, member);
 
         if (rc < 0)
             return rc;
         for (size_t k = 0; k < member->dependent_count; k++)
             if (--unmet[member->dependents[k]] == 0)
-                startable[count++] = member->dependents[k];
+                startable[startable_count++] = member->dependents[k];
     }
     for (size_t i = 0; i < graph->count; i++)
         if (unmet[i] > 0)
@@ -332,20 +333,21 @@ static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn,
     for (size_t i = first; i < graph->count && i < first + JOBQ__OUTLINE_PAGE; i++) {
         const jobq__graph_member *member = &graph->members[i];
         jobq__decoder in = jobq__decoder_of(member->push);
+        jobq__outline_entry entry = {.key = jobq__slice_text(member->key)};
         jobq_push push;
 
         jobq__decode_push(&in, &push);
+        entry.name = push.name;
+        entry.queue = push.queue;
         jobq__buf_reset(dependencies);
         for (size_t k = 0; k < member->dependency_count && k < JOBQ__OUTLINE_DEPENDENCIES; k++)
             jobq__encode_int(dependencies, (int64_t)member->dependencies[k]);
         if (dependencies->failed)
             jobq__txn_fail(txn, jobq__error_nomem());
-        jobq__outline_encode(
-            page, &(jobq__outline_entry){jobq__slice_text(member->key), push.name, push.queue,
-                                         jobq__slice(dependencies->p, dependencies->n),
-                                         .is_damaged = false});
+        entry.dependencies = jobq__slice(dependencies->p, dependencies->n);
+        jobq__outline_encode(page, &entry);
     }
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* `page` with a checksum */
 }
 
 /* Encodes the member's dependents into graph->scratch. Each comes with the size of its own node, so

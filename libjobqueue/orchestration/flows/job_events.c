@@ -104,9 +104,8 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
 /* Called when a dead member is retried. If it is a child job, its parent may no longer wait for it.
  * This sets a timer that checks the parent, and cancels the child again if it is unwanted.
  *
- * Suppose that the child's failure was reported and made the parent fail too. An operator may retry
- * first the child and then the parent, so the check is delayed to leave time for that. Otherwise, a
- * stopped flow is checked at once. */
+ * If the parent was told of the failure (is_reported), it has probably failed too. An operator may
+ * retry first the child and then the parent, so the check is delayed to leave time for that. */
 static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
 {
     if (flow->summary.is_reported)
@@ -127,15 +126,14 @@ static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow
     jobq__txn_delete(updater->txn, result_key(updater->txn, event));
 }
 
-/* Counts a dead job, and stores a key for it. The value "c" tells remove_dead_job that the job
- * was also counted in `cancelled`.
+/* Counts a dead job, and stores a key for it.
  *
- * Retrying a parent retries its dead children, except those in `cancelled`. A child that was
- * cancelled only because its parent stopped waiting (is_withdrawn) is therefore not counted
- * there. */
+ * Retrying a parent retries its dead children, except those that were cancelled on purpose, which
+ * `cancelled` counts. A child that was cancelled only because its parent stopped waiting
+ * (is_withdrawn) is not one of them. The key's value is empty unless the job is in that count. */
 static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
-    const int64_t reason = event->count;
+    const int64_t reason = event->count; /* what that field holds in a DEAD event */
     const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
 
     flow->summary.dead++;
@@ -211,7 +209,8 @@ void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *
             flow->summary.open_callbacks--;
     } else if (is_erasure(updater->txn, event)) {
         flow->summary.skipped++;
-        /* Erasing data must not run callbacks, even if it finishes the flow. */
+        /* If the erased member was the last active one, the flow now finishes. That would trigger
+         * its callbacks, but erasing data must not run any. */
         flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;

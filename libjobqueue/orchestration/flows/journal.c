@@ -25,9 +25,9 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     size_t events = 0, bytes = 0;
 
     for (size_t i = 0; i < count; i++) {
-        const bool is_about_job = entries[i].event || entries[i].id.p;
+        const bool is_about_one_job = entries[i].event != JOBQ_JOB_EVENT_NONE || entries[i].id.p;
 
-        events += is_about_job ? 1 : jobq__message_event_count(&entries[i]);
+        events += is_about_one_job ? 1 : jobq__message_event_count(&entries[i]);
         bytes += entries[i].header.n + entries[i].data.n;
         if (events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES) {
             *is_full_out = true;
@@ -38,53 +38,60 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     return count;
 }
 
-/* Announces the keys that applying the event will read, so that they are fetched together. */
-static void prefetch_for_event(jobq__txn *txn, const jobq__pending_flow_event *pending,
-                               bool is_first_of_flow)
+/* Whether the event changes a flow that is stored in this queue. The types from PUSH on change no
+ * flow: they act on the queue of a member, for example by pushing that member. */
+static bool changes_local_flow(const jobq__txn *txn, const jobq__flow_event *event)
 {
-    const jobq__flow_event *event = &pending->event;
+    return event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, txn->queue);
+}
 
+/* Adds the event's flow to those that the round loads, and requests the keys that applying the
+ * event will read, so that one store call fetches them all. Returns NULL for an invalid flow id or
+ * after an error. */
+static jobq__loaded_flow *prefetch_flow(jobq__flow_updater *updater, const jobq__flow_event *event)
+{
+    jobq__txn *txn = updater->txn;
+    const jobq__loaded_flow *old_head = updater->flows;
+    jobq__loaded_flow *flow = jobq__updater_get_flow(updater, event->flow);
+    const bool is_first_event_of_flow = updater->flows != old_head; /* a new flow is prepended */
+
+    if (!flow)
+        return NULL;
     /* A member's "node" is the record that lists the members that wait for it. The kind of the flow
      * is not known yet, so only one node per flow is prefetched: a chain needs no more, and a batch
      * has no nodes. */
-    if (is_first_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
+    if (is_first_event_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
-    if (pending->flow)
-        jobq__flow_prefetch_job_event(txn, event);
+    jobq__flow_prefetch_job_event(txn, event);
+    return flow;
 }
 
-/* Appends the event to the list that ends at `end`, and returns the new end. Also adds its flow to
- * those that the round loads. */
+/* Appends the event to the list that ends at `end`, and returns the new end. */
 static jobq__pending_flow_event **append_event(jobq__flow_updater *updater,
                                                jobq__pending_flow_event **end,
                                                const jobq__flow_event *event)
 {
     jobq__pending_flow_event *pending = jobq__txn_alloc(updater->txn, sizeof(*pending));
-    const jobq__loaded_flow *previous_first = updater->flows;
-    /* The types before PUSH change the flow. The others act on the queue of a member. */
-    const bool is_for_home = event->type < JOBQ__FLOW_EVENT_PUSH;
-    bool is_first_of_flow;
 
     if (!pending)
         return end;
     pending->event = *event;
-    if (is_for_home && jobq__slice_equal(event->to, updater->txn->queue))
-        pending->flow = jobq__updater_get_flow(updater, event->flow);
-    is_first_of_flow = updater->flows != previous_first; /* a new flow is prepended */
-    prefetch_for_event(updater->txn, pending, is_first_of_flow);
-
+    if (changes_local_flow(updater->txn, event))
+        pending->flow = prefetch_flow(updater, event);
     *end = pending;
     return &pending->next;
 }
 
-/* Turns a journal entry into an event. Returns false if it is not about a member or callback. The
- * event's `data` is the result of a done job. For other jobs it is their queue, where the home
+/* Turns a journal entry into an event. Returns false if it is not about a member or callback.
+ *
+ * All types of event share the fields `count` and `data`. Here, `count` is the code for why a job
+ * is dead. `data` is the result of a done job. For other jobs it is their queue, where the home
  * queue can look up the error. */
 static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
 {
     jobq__header header = {0};
 
-    if (!entry->event)
+    if (entry->event == JOBQ_JOB_EVENT_NONE)
         return false;
     if (jobq__header_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
         jobq__txn_fail(txn, JOBQ_ENOMEM);
@@ -100,9 +107,24 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
     return out->index >= 0;
 }
 
-/* Returns the events in the order of the journal. An entry yields either one job event, or the
- * events of a message. jobq__message_receive returns nothing for other entries and for
- * duplicates. */
+/* Like append_event, for each of the encoded events of a message. */
+static jobq__pending_flow_event **append_message(jobq__flow_updater *updater,
+                                                 jobq__pending_flow_event **end, jobq_slice message)
+{
+    jobq__decoder in = jobq__decoder_of(message);
+    jobq__flow_event event;
+
+    while (in.n > 0 && !in.failed) {
+        jobq__flow_event_decode(&in, &event);
+        if (!in.failed)
+            end = append_event(updater, end, &event);
+    }
+    if (in.failed)
+        jobq__txn_fail_input(updater->txn);
+    return end;
+}
+
+/* Returns the events in the order of the journal. */
 jobq__pending_flow_event *jobq__flows_collect_events(jobq__flow_updater *updater,
                                                      const jobq__round *round)
 {
@@ -112,18 +134,13 @@ jobq__pending_flow_event *jobq__flows_collect_events(jobq__flow_updater *updater
     for (size_t i = 0; i < round->entry_count; i++)
         jobq__message_prefetch(updater->txn, &round->entries[i]);
     for (size_t i = 0; i < round->entry_count; i++) {
-        jobq__decoder in =
-            jobq__decoder_of(jobq__message_receive(updater->txn, &round->entries[i]));
+        const jobq_journal_entry *entry = &round->entries[i];
+        /* This is empty if the entry is not a message, or was received before. */
+        const jobq_slice message = jobq__message_receive(updater->txn, entry);
 
-        if (read_job_event(updater->txn, &round->entries[i], &event))
+        if (read_job_event(updater->txn, entry, &event))
             end = append_event(updater, end, &event);
-        while (in.n > 0 && !in.failed) {
-            jobq__flow_event_decode(&in, &event);
-            if (!in.failed)
-                end = append_event(updater, end, &event);
-        }
-        if (in.failed)
-            jobq__txn_fail_input(updater->txn);
+        end = append_message(updater, end, message);
     }
     return first;
 }

@@ -109,16 +109,33 @@ static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
                                .no_wait = true,
                                .out = &txn->batch};
     jobq__buf value = {0};
-    const int is_wanted = has_marker(txn->store, txn->queue, summary);
+    const int found = has_marker(txn->store, txn->queue, summary);
     int rc;
 
-    if (is_wanted <= 0)
-        return is_wanted;
+    if (found < 0)
+        return found;
+    if (!found)
+        return 0;
+
     jobq__call_report_encode(txn, summary, &value);
     writes[PUT_REPORT].value = jobq__slice(value.p, value.n);
     rc = txn->error ? txn->error : jobq__store_attachments(txn->store, &change);
     jobq__buf_free(&value);
     return rc;
+}
+
+static void retry_report_later(jobq__flow_updater *updater, const jobq__task *task, int error)
+{
+    const jobq_slice parent = task->flow->summary.parent;
+    const bool is_parent_locked = error == JOBQ_EBUSY;
+    const int64_t delay_ms = is_parent_locked ? JOBQ__LOCK_RETRY_MS : REPORT_RETRY_MS;
+
+    if (!is_parent_locked)
+        jobq__format(updater->warning, updater->warning_size,
+                     "cannot report the end of its child jobs to job \"%.*s\", will try again: %s",
+                     (int)parent.n, (const char *)parent.p, jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+    jobq__task_defer(updater, task, updater->txn->now_ms + delay_ms);
 }
 
 /* Reports a finished batch to its parent, or sets a timer to retry after an error. Returns false if
@@ -137,18 +154,10 @@ bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
     rc = write_report(updater->txn, summary);
     if (rc == 0) {
         summary->is_reported = true;
-        summary->is_withdrawn = false;
+        summary->is_withdrawn = false; /* otherwise failed children would count as running */
         updater->woken_parents++;
-    } else if (rc == JOBQ_EBUSY && !updater->txn->error) { /* the parent's row is locked */
-        jobq__error_clear();
-        jobq__task_defer(updater, task, updater->txn->now_ms + JOBQ__LOCK_RETRY_MS);
     } else if (!updater->txn->error) {
-        jobq__format(updater->warning, updater->warning_size,
-                     "cannot report the end of its child jobs to job \"%.*s\", will try again: %s",
-                     (int)summary->parent.n, (const char *)summary->parent.p,
-                     jobq_error_message(jobq_error_last()));
-        jobq__error_clear();
-        jobq__task_defer(updater, task, updater->txn->now_ms + REPORT_RETRY_MS);
+        retry_report_later(updater, task, rc);
     }
     return true;
 }

@@ -48,6 +48,7 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                        const jobq__flow_event *event)
 {
     jobq__flow_summary *summary = &flow->summary;
+    const int64_t index = JOBQ__FIRST_ADDED_INDEX + summary->added;
     jobq__decoder in = jobq__decoder_of(event->data);
     char id[JOBQ__MEMBER_ID_SIZE];
     jobq_push push;
@@ -58,11 +59,13 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     if (in.failed || summary->finished_at_ms > 0)
         return;
 
-    jobq__member_id(flow->id, JOBQ__FIRST_ADDED_INDEX + summary->added++, push.queue, id);
-    if (jobq__flow_is_stopped(summary))
+    summary->added++;
+    if (jobq__flow_is_stopped(summary)) /* the member is counted, but never runs */
         return;
+
     summary->started++;
     jobq__flow_note_queue(updater->txn, summary, push.queue);
+    jobq__member_id(flow->id, index, push.queue, id);
     push.id = jobq__slice_text(id);
     jobq__encode_push(jobq__txn_encoder(updater->txn), &push);
     jobq__updater_route_event(updater,
@@ -71,10 +74,10 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                                   .data = jobq__txn_encoded(updater->txn)});
 }
 
-static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow,
-                        int64_t interrupts_jobs)
+/* A "hard" cancellation also interrupts the members that are running. */
+static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t is_hard)
 {
-    flow->summary.cancels_hard |= interrupts_jobs;
+    flow->summary.cancels_hard |= is_hard;
     if (flow->summary.finished_at_ms == 0)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
@@ -82,11 +85,11 @@ static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow,
 /* Retrying the parent increments the generation. A withdrawal that was sent before the retry and
  * arrives after it must not cancel the retried children. */
 static void withdraw_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t generation,
-                          int64_t interrupts_jobs)
+                          int64_t is_hard)
 {
     if (generation < flow->summary.generation)
         return;
-    flow->summary.cancels_hard |= interrupts_jobs;
+    flow->summary.cancels_hard |= is_hard;
     jobq__flow_withdraw(updater, flow);
 }
 
@@ -103,11 +106,11 @@ void jobq__flow_apply_request(jobq__flow_updater *updater, jobq__loaded_flow *fl
         jobq__flow_abandon(updater, flow);
         break;
     case JOBQ__FLOW_EVENT_CANCEL:
-        cancel_flow(updater, flow, /* interrupts_jobs */ event->count);
+        cancel_flow(updater, flow, /* is_hard */ event->count);
         break;
     case JOBQ__FLOW_EVENT_WITHDRAW:
         withdraw_flow(updater, flow, /* generation */ event->index,
-                      /* interrupts_jobs */ event->count);
+                      /* is_hard */ event->count);
         break;
     case JOBQ__FLOW_EVENT_ADD:
         add_member(updater, flow, event);

@@ -20,6 +20,7 @@
 #include "util/error.h"
 
 enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
+enum { NO_VERDICT = 0 }; /* the flow_check of a job that is not a member */
 
 typedef struct fetched_member {
     struct fetched_member *next;
@@ -28,10 +29,9 @@ typedef struct fetched_member {
     jobq_slice home; /* the queue with which the flow is stored */
 } fetched_member;
 
-/* A job may start if it has passed, or has no verdict (0) because it is not a member. */
 static bool prevents_start(uint8_t flow_check)
 {
-    return flow_check > JOBQ__FLOW_CHECK_PASSED;
+    return flow_check != NO_VERDICT && flow_check != JOBQ__FLOW_CHECK_PASSED;
 }
 
 /* A job's id encodes its index in the flow. Callbacks such as `finally` are numbered after the
@@ -41,6 +41,13 @@ static bool is_member(jobq_slice flow, jobq_slice job_id)
     const int64_t index = jobq__member_index(flow, job_id);
 
     return index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX;
+}
+
+/* Every member has the flag `journaled` (the store logs its end), so other jobs' headers need no
+ * decoding. A verdict of STOPPED from an earlier check is final. */
+static bool needs_check(const jobq_record *record)
+{
+    return record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED;
 }
 
 /* Prepends the job to the list if it is a member. Returns 0 or JOBQ_ENOMEM. */
@@ -63,7 +70,8 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     member = jobq_batch_alloc(fetched, sizeof(*member));
     if (!member)
         return jobq__error_nomem();
-    *member = (fetched_member){*list, record, header.flow.id, header.flow.home};
+    *member = (fetched_member){
+        .next = *list, .record = record, .flow = header.flow.id, .home = header.flow.home};
     *list = member;
     return 0;
 }
@@ -186,11 +194,8 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
     fetched_member *list = NULL;
     int result = 0;
 
-    /* Every member has the flag `journaled`, so other jobs' headers need no decoding. A verdict of
-     * STOPPED from an earlier check is final. */
     for (jobq_record *record = fetched->first; record; record = record->next)
-        if (record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED &&
-            collect_member(fetched, record, &list) < 0)
+        if (needs_check(record) && collect_member(fetched, record, &list) < 0)
             result = JOBQ_ENOMEM;
     while (list) {
         const jobq_slice home = list->home;
@@ -208,6 +213,8 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
     return result;
 }
 
+/* If the job may not start, `out` gets the `outcome` to report and the `disposition`, which is what
+ * the store does with the job. `decided` keeps the retry policy from choosing another one. */
 bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
                             const jobq_counters *counters, jobq__start_rejection *out)
 {

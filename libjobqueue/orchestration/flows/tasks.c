@@ -28,6 +28,7 @@ enum {
     MAX_READ_NODES = 500,     /* per round */
     MAX_READ_BYTES = 2 << 20, /* per round */
     DELETE_PAGE = 500,        /* keys */
+    MAX_DEPENDENTS = JOBQ__FIRST_ADDED_INDEX - 1,
     ABANDON_RECHECK_MS = 60000,
     UNREADABLE_RETRY_MS = 10000
 };
@@ -46,7 +47,7 @@ void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
 
     task.flow = jobq__updater_get_flow(updater, jobq__decode_bytes(&in));
     task.index = jobq__decode_int_in(&in, 0, UINT32_MAX);
-    task.position = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    task.position = jobq__decode_int_in(&in, 0, MAX_DEPENDENTS);
     if (task.type == JOBQ__TASK_CALLBACK && !is_callback_index(task.index))
         return;
     if (task.flow && !in.failed)
@@ -111,11 +112,13 @@ static bool meet_dependency(jobq__flow_updater *updater, jobq__loaded_flow *flow
     if (flow->summary.kind != JOBQ_FLOW_GRAPH) /* a member of a chain has only one */
         return true;
     unmet = jobq__member_unmet_get(updater->txn, flow->id, index);
-    if (unmet == 0) /* the count is unreadable */
+    if (unmet == 0) { /* the count is unreadable */
         jobq__flow_report_damaged_node(updater, flow, index);
-    else
-        jobq__member_unmet_put(updater->txn, flow->id, index, unmet - 1);
-    return unmet == 1;
+        return false;
+    }
+    unmet--;
+    jobq__member_unmet_put(updater->txn, flow->id, index, unmet);
+    return unmet == 0;
 }
 
 /* Returns the encoded dependents of the task's member, or none if the flow has been stopped. */
@@ -143,7 +146,8 @@ static void prefetch_task(jobq__flow_updater *updater, jobq__task *task)
         const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
 
         if (prefetch_node(updater, flow,
-                          (jobq__dependent){task->index, flow->summary.callback_bytes[which]}))
+                          (jobq__dependent){.index = task->index,
+                                            .bytes = flow->summary.callback_bytes[which]}))
             task->prefetched_end++;
     } else if (task->type == JOBQ__TASK_NOTIFY) {
         const jobq_slice dependents = dependents_to_notify(updater->txn, task);
@@ -241,7 +245,8 @@ static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Returns false if the caller must save the task for the next round. */
+/* Returns true if the task is finished or has set its own timer, and false if the caller must save
+ * it for the next round. */
 static bool run_task(jobq__flow_updater *updater, jobq__task *task)
 {
     const jobq__loaded_flow *flow = task->flow;
@@ -262,7 +267,7 @@ static bool run_task(jobq__flow_updater *updater, jobq__task *task)
         return notify_dependents(updater, task);
     case JOBQ__TASK_CALLBACK:
         return enqueue_callback(updater, task);
-    case JOBQ__TASK_STOP:
+    case JOBQ__TASK_STOP: /* the flow was cancelled or abandoned */
         jobq__cancel_members_start(updater, &task->flow->summary);
         return true;
     case JOBQ__TASK_ABANDON:

@@ -36,6 +36,7 @@ jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slic
     *flow = (jobq__loaded_flow){.next = updater->flows, .id = id};
     updater->flows = flow;
     jobq__txn_prefetch(updater->txn, jobq__flow_summary_key(updater->txn, id));
+    /* This key lists the flow for `jobqueue doctor` until it has finished. */
     jobq__txn_prefetch(updater->txn, jobq__flow_unfinished_key(updater->txn, id));
     return flow;
 }
@@ -75,7 +76,7 @@ void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_eve
         push_encoded_job(txn, event->data);
     } else if (event->type == JOBQ__FLOW_EVENT_CANCEL_MEMBERS) {
         /* Cancelling now would miss the jobs that this round has pushed but not committed. A timer
-         * that is due at once leaves the work to a later round. */
+         * that is due at once leaves the work to a later round. event->data is the encoded task. */
         jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_FLOWS, event->data});
     }
 }
@@ -118,14 +119,6 @@ void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, jobq__txn_encoded(updater->txn)});
 }
 
-/* ---- callbacks and stopping ------------------------------------------------------------------ */
-
-/* A flow can finish only when it is "sealed", which means that no more members will be added. Three
- * functions end a flow early: jobq__flow_stop does the work, and jobq__flow_withdraw and
- * jobq__flow_abandon call it for two particular reasons.
- *
- * A flow has a "parent" if a job has started the members as its child jobs, and waits for them. */
-
 /* Adds the task that pushes a callback such as `then` or `catch`, at most once per flow. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                  jobq_flow_callback_kind which)
@@ -145,6 +138,11 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
                                          .flow = flow,
                                          .index = JOBQ__FIRST_CALLBACK_INDEX + which});
 }
+
+/* ---- ending a flow early --------------------------------------------------------------------- */
+
+/* A flow can finish only when it is "sealed", which means that no more members will be added. It
+ * has a "parent" if a job has started the members as its child jobs, and waits for them. */
 
 /* Marks the flow as cancelled or abandoned, and adds the task that cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state)
@@ -190,9 +188,12 @@ void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_fl
                               const char *record)
 {
     jobq__txn *txn = updater->txn;
+    const jobq_slice key = jobq__flow_damage_key(txn, flow->id);
+    jobq_slice checksummed_text;
 
     jobq__buf_addf(jobq__txn_encoder(txn), "%s", record);
-    jobq__txn_put(txn, jobq__flow_damage_key(txn, flow->id), jobq__txn_sealed(txn));
+    checksummed_text = jobq__txn_sealed(txn);
+    jobq__txn_put(txn, key, checksummed_text);
     jobq__format(updater->warning, updater->warning_size,
                  "flow \"%.*s\" in queue \"%.*s\" cannot complete: %s is damaged", (int)flow->id.n,
                  (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);

@@ -46,28 +46,31 @@ bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job
         .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
     /* A job that has never run has no children. */
     const bool was_read = job->was_delivered && jobq__store_attachments(store, &all) >= 0;
-    bool has_flows = false;
+    bool has_withdrawn = false;
 
     for (size_t i = 0; was_read && i < all.item_count; i++) {
         const char *flow;
         int64_t generation;
 
-        if (jobq__step_key_parse(all.items[i].key, &flow, &generation) == JOBQ__KEY_MARKER)
-            has_flows |= jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), generation,
-                                             hard) == 0;
+        if (jobq__step_key_parse(all.items[i].key, &flow, &generation) != JOBQ__KEY_MARKER)
+            continue;
+        if (jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), generation, hard) == 0)
+            has_withdrawn = true;
     }
     jobq__batch_free(&out);
     jobq__error_clear();
-    return has_flows;
+    return has_withdrawn;
 }
 
 /* Sets a timer that runs jobq__parent_watch for the batch `id` in `ms` milliseconds. */
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
+    /* Saving a task needs only the transaction and the flow's id, so the flow is not loaded. */
+    jobq__flow_updater updater = {.txn = txn};
     jobq__loaded_flow flow = {.id = id};
+    const jobq__task task = {.type = JOBQ__TASK_WATCH, .flow = &flow};
 
-    jobq__task_defer(&(jobq__flow_updater){.txn = txn},
-                     &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
+    jobq__task_defer(&updater, &task, txn->now_ms + ms);
 }
 
 /* Suppose that an operator deletes a child in a queue that has no worker. No process would pass
@@ -91,11 +94,14 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         return true; /* the parent has received the results */
     if (!jobq__updater_has_time(updater))
         return false;
-    if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
+
+    /* After an error (a negative result), the parent is assumed to wait until the next check. */
+    if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0) {
         jobq__flow_withdraw(updater, flow);
-    /* Repeat a cancellation of the batch, in case someone has retried a child since. */
-    else if (jobq__flow_is_stopped(&flow->summary))
+    } else if (jobq__flow_is_stopped(&flow->summary)) {
+        /* Repeat a cancellation of the batch, in case someone has retried a child since. */
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+    }
     jobq__error_clear();
 
     poll_child_queues(updater, flow->summary.queues);

@@ -66,36 +66,36 @@ static void revoke_overtaken_jobs(jobq__txn *txn, const jobq__loaded_groups *gro
 static jobq__place last_known_place(const jobq__queue_state *queue,
                                     const jobq__loaded_groups *groups, const jobq_kv_range *next)
 {
-    const jobq__group_state *last = NULL;
+    const jobq__place unbounded = {.turn = INT64_MAX};
+    const bool has_read_all = (int64_t)next->count >= queue->runnable_groups;
+    const jobq__group_state *last;
 
-    if (next->count > 0 && (int64_t)next->count < queue->runnable_groups)
-        last =
-            jobq__groups_find(groups, jobq__runnable_key_group(next->items[next->count - 1].key));
-    return last ? (jobq__place){last->turn, last->name} : (jobq__place){.turn = INT64_MAX};
+    if (next->count == 0 || has_read_all)
+        return unbounded;
+    last = jobq__groups_find(groups, jobq__runnable_key_group(next->items[next->count - 1].key));
+    return last ? (jobq__place){last->turn, last->name} : unbounded;
 }
 
-/* Returns the flags that tell workers whether another round would achieve anything. */
+/* Returns the flags that tell workers whether another round would achieve anything: there are
+ * jobs that it could admit (HAS_RUNNABLE), or that it may have to block again (HAS_ADMITTED). */
 static uint8_t remaining_work_flags(jobq__queue_state *queue, const jobq_peek_range *overtaken,
                                     uint8_t min_priority)
 {
     const bool has_room = jobq__usage_room(&queue->usage) > 0;
-    const bool has_read_all_overtaken = overtaken->count < overtaken->limit;
+    const bool may_revoke_more = overtaken->count >= overtaken->limit;
     uint8_t flags = queue->usage.admitted > 0 ? JOBQ_QUEUE_HAS_ADMITTED : 0;
 
     if (has_room && jobq__queue_has_runnable(queue, /* min_priority */ 0))
         flags |= JOBQ_QUEUE_HAS_RUNNABLE;
+    if (flags == 0) /* there is nothing to admit or revoke at any priority */
+        return 0;
+    if (may_revoke_more || (has_room && jobq__queue_has_runnable(queue, min_priority)))
+        return flags;
 
-    /* Suppose that workers are busy with jobs of priority 5, and only jobs of priority 0 are
-     * blocked. Each fetch would start a round that admits nothing. To prevent that, the high bits
-     * of the flags store the priority at which nothing is left to admit or revoke (see
-     * jobq__round_has_work). */
-    if (flags && has_read_all_overtaken) {
-        const bool can_admit = has_room && jobq__queue_has_runnable(queue, min_priority);
-
-        if (!can_admit)
-            flags |= (uint8_t)(min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
-    }
-    return flags;
+    /* Nothing is left to do at min_priority. Suppose that workers are busy with jobs of priority 5,
+     * and only jobs of priority 0 are blocked. Each fetch would start a round that admits nothing.
+     * To prevent that, the high bits of the flags store the 5 (see jobq__round_has_work). */
+    return (uint8_t)(flags | min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
 }
 
 void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
@@ -116,13 +116,14 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
         groups = jobq__groups_load(round, &queue, &next_groups, &overtaken);
     }
 
-    /* Postpone the work that needs a record which cannot be decoded. */
+    /* Postpone the work that needs a record which cannot be decoded. An unreadable queue loses
+     * its flag HAS_RUNNABLE below, so a timer must bring workers back to its blocked jobs. */
     jobq__limits_set_aside_inputs(round, &queue, &groups);
-    if (queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
+    if (queue.unreadable && (txn->flags & JOBQ_QUEUE_HAS_RUNNABLE))
         jobq__limits_examine_later(txn, /* the whole queue */ jobq__slice_text(""));
 
-    /* Keep the two flags that say which kinds of limits the queue has. The flags for remaining work
-     * are recomputed below. */
+    /* txn->flags is stored with the queue, and workers get it with each fetch. Keep the two flags
+     * that say which kinds of limits the queue has. Those for remaining work are set at the end. */
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !groups.items) /* no groups were loaded if the queue is unreadable */
         return;

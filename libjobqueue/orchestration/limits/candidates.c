@@ -11,7 +11,7 @@
  *
  *     lane       jobs before            jobs afterwards
  *     base       Export, Export, Mail   none
- *     {Export}   none                   Export
+ *     {Export}   none                   the second Export
  *
  * New jobs enter the group's `base` lane, which is the head of its linked list of lanes. Every
  * other lane is identified by its `selectors`: the limited or paused names, tags and arguments that
@@ -129,8 +129,7 @@ static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
     return false;
 }
 
-/* A job with `goes_first` is at the front of its lane because it was admitted once and then blocked
- * again. Returns whether it keeps that position, instead of being sorted by priority and time. */
+/* Whether a job with `goes_first` keeps that flag, instead of being sorted by priority and time. */
 static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
 {
     if (!is_ordered(self))
@@ -163,6 +162,7 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
     }
     if (job->goes_first && !stays_first(self, job)) {
         candidate.job.goes_first = false;
+        /* The admission has overwritten this time, which would put the job behind later ones. */
         candidate.job.available_at_ms = jobq__time_before_admission(job);
     }
     return candidate;
@@ -227,13 +227,14 @@ static bool unread_job_may_come_first(const jobq__candidates *self,
  * nothing below min_priority. */
 static jobq__condition condition_of(const jobq__candidates *self, const jobq__candidate *candidate)
 {
-    const uint8_t priority = candidate->job.priority;
+    /* The top priority passes every min_priority, so this waits only for the selectors. */
+    jobq__condition condition = {candidate->lane->selectors, JOBQ__TOP_PRIORITY};
 
     /* Lanes with equal conditions share one stored list (wait_list.h). To keep the lists few, the
-     * job's priority is recorded only if it is what holds the job back. JOBQ__TOP_PRIORITY passes
-     * every min_priority, and so means "does not wait for more urgent jobs". */
-    return (jobq__condition){candidate->lane->selectors,
-                             priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
+     * job's priority is recorded only if it is what holds the job back. */
+    if (candidate->job.priority < self->min_priority)
+        condition.priority = candidate->job.priority;
+    return condition;
 }
 
 static bool can_start(const jobq__candidates *self, const jobq__candidate *candidate)
@@ -259,7 +260,8 @@ jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-/* Whether the job's lane, position or `admission` flags must change. A move stores all three. */
+/* Whether the job's lane, position or `admission` flags must change. A move stores all three. Even
+ * an admitted job moves first, because its lane tells which limits to free when it ends. */
 static bool needs_move(const jobq__candidate *candidate)
 {
     return candidate->lane != candidate->source ||
@@ -313,6 +315,9 @@ static void update_lane(jobq__candidates *self, jobq__lane *lane)
                 first = item;
             remaining++;
         }
+
+    /* A job that is moving says nothing about those behind it, so the lane must be read again. The
+     * conditions of an ordered group are set by finish_ordered_group. */
     if (first && !needs_move(first) && !is_ordered(self))
         lane->condition = condition_of(self, first);
 
@@ -337,16 +342,16 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
     candidate->lane->has_jobs = true;
 }
 
-/* Whether reading the lane led to no admission, because the last round's information about it was
- * too optimistic. Either the lane is empty, or its first job waits for more than stored_condition
- * said, such as a second limit. */
+/* Whether the lane had no job admitted because it turned out to be empty, or to wait for more than
+ * the last round had recorded (stored_condition). */
 static bool was_read_in_vain(const jobq__lane *lane)
 {
-    const bool has_stricter_condition =
-        lane->condition.priority < lane->stored_condition.priority ||
-        !jobq__selectors_include(lane->stored_condition.selectors, lane->condition.selectors);
+    const jobq__condition expected = lane->stored_condition, found = lane->condition;
+    const bool is_less_urgent = found.priority < expected.priority;
+    const bool waits_for_another_limit =
+        !jobq__selectors_include(expected.selectors, found.selectors);
 
-    return lane->admitting == 0 && (!lane->has_jobs || has_stricter_condition);
+    return lane->admitting == 0 && (!lane->has_jobs || is_less_urgent || waits_for_another_limit);
 }
 
 /* Updates the lanes, and adds the moves to the commit. Returns the number of lanes and jobs that
@@ -364,12 +369,14 @@ int64_t jobq__candidates_finish(jobq__candidates *self)
         if (!lane->peeked)
             continue;
         update_lane(self, lane);
-        read_in_vain += had_jobs && was_read_in_vain(lane);
+        if (had_jobs && was_read_in_vain(lane))
+            read_in_vain++;
     }
     for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
         if (needs_move(item)) {
             move_job(self, item);
-            read_in_vain += !item->is_admitted;
+            if (!item->is_admitted)
+                read_in_vain++;
         }
     return read_in_vain;
 }

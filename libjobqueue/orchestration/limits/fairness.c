@@ -14,6 +14,10 @@
  *
  * A group's jobs wait in a linked list of "lanes". There is usually only the first, `base`. Jobs
  * that a selector holds back move to further lanes, so that the other jobs can pass them.
+ *
+ * Suppose that 100 exports that cannot start are ahead of a job that can. Reading only as many jobs
+ * as the worker wants could take 100 rounds to get there. A round that has skipped some jobs thus
+ * makes the next one read twice as many extra jobs and groups. That number is the "lookahead".
  */
 #include "orchestration/limits/fairness.h"
 
@@ -85,8 +89,7 @@ static void add_admissions_to_commit(const admitter *self, const jobq__group_sta
 
 /* ---- serving by peeking ---------------------------------------------------------------------- */
 
-/* Whether the jobs themselves must be read, because counting them is not enough. A lookahead above
- * 0 means that the last round met jobs that could not start (see finish_candidates). */
+/* Whether the jobs themselves must be read, because counting them is not enough. */
 static bool must_peek(const admitter *self)
 {
     /* Jobs below min_priority must stay blocked, because more urgent jobs are already ready. Also,
@@ -104,21 +107,22 @@ static bool must_peek(const admitter *self)
 }
 
 /* Peeks at the jobs of the first groups, in proportion to their weights. The default group is
- * always included, because its urgent jobs need no turn. The "lookahead" is how many extra jobs and
- * groups to read, because the last round found that the first ones could not start. */
+ * always included, because its urgent jobs need no turn. */
 static void read_candidates(admitter *self)
 {
     jobq__txn *txn = self->round->txn;
     const int64_t lookahead = self->queue->lookahead;
     const int64_t peeked_groups = jobq__min((int64_t)self->order.count, self->demand + lookahead);
-    jobq__candidates **all = jobq__txn_alloc(txn, self->order.count * sizeof(jobq__candidates *));
+    /* The entries of self->candidates that are not NULL. */
+    jobq__candidates **to_read =
+        jobq__txn_alloc(txn, self->order.count * sizeof(jobq__candidates *));
     int64_t total_weight = 0;
     size_t count = 0;
 
     for (int64_t i = 0; i < peeked_groups; i++)
         total_weight += self->order.eligible[i].state->usage.rule.weight;
     self->candidates = jobq__txn_alloc(txn, self->order.count * sizeof(jobq__candidates *));
-    if (!all || !self->candidates || total_weight == 0)
+    if (!to_read || !self->candidates || total_weight == 0)
         return;
     for (size_t i = 0; i < self->order.count; i++) {
         const jobq__eligible_group *group = &self->order.eligible[i];
@@ -128,7 +132,6 @@ static void read_candidates(admitter *self)
         if (!should_peek)
             continue;
         self->candidates[i] = jobq__txn_alloc(txn, sizeof(jobq__candidates));
-        all[count++] = self->candidates[i];
         if (!self->candidates[i])
             return;
         *self->candidates[i] = (jobq__candidates){
@@ -137,8 +140,9 @@ static void read_candidates(admitter *self)
             .min_priority = self->round->min_priority,
             .demand = group == self->default_group ? self->demand : jobq__max(share, 1),
             .lookahead = lookahead / peeked_groups};
+        to_read[count++] = self->candidates[i];
     }
-    jobq__candidates_read(txn, all, count);
+    jobq__candidates_read(txn, to_read, count);
 }
 
 static jobq__candidates *candidates_of(const admitter *self, const jobq__eligible_group *group)
@@ -193,13 +197,13 @@ static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
         return false;
     next = jobq__candidates_next(candidates_of(self, group), &may_be_unread);
     if (!next) {
-        /* The group has no candidate left, but may have unread jobs. If it has had jobs admitted,
-         * too few were read: stop, so that it is still first in the next round. If limits held back
-         * all its candidates, thousands more may follow, so go on with the other groups. */
-        const bool needs_more_candidates = may_be_unread && has_admitted(group->state);
-
+        /* If the group has used up the jobs that were read, end the round, so that the next one
+         * reads more and serves it first. If limits held back all that were read, thousands of such
+         * jobs may follow, so the other groups go ahead. */
+        if (may_be_unread && has_admitted(group->state))
+            return false;
         jobq__stride_remove_next(&self->order);
-        return !needs_more_candidates;
+        return true;
     }
 
     if (!admit_more_urgent_job(self, next->job.priority)) {
@@ -209,9 +213,7 @@ static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
     return true;
 }
 
-/* Stores what peeking has found, and sets the next round's lookahead to twice the number of jobs
- * and lanes that this round had to skip. If 100 exports that cannot start are ahead of a job that
- * can, that job is thus reached in a few rounds instead of 100. */
+/* Stores what peeking has found, and sets the next round's lookahead. */
 static void finish_candidates(admitter *self)
 {
     int64_t skipped = 0;

@@ -48,8 +48,8 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
  *
  * A group's blocked jobs wait in "lanes", and all start in the lane group->base. If the job name
  * Export has its own limit, acme's exports move to another lane, so that they do not hold up its
- * other jobs. RUNNABLE covers only the base lane. A "conditional" lane, which waits for a selector
- * or for more urgent jobs, is in a wait list instead. */
+ * other jobs. RUNNABLE covers only the base lane. A "conditional" lane, which waits for such a
+ * limit or for more urgent jobs, is in another index instead (wait_list.h). */
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
@@ -146,7 +146,7 @@ void jobq__group_state_put(jobq__txn *txn, jobq_slice key, const jobq__group_sta
     jobq__encode_int(value, group->runnable_turn);
     jobq__lanes_encode(value, &group->base);
     jobq__usage_encode(value, &group->usage);
-    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn)); /* `value` with a checksum */
 }
 
 static bool has_blocked_jobs(const jobq__group_state *group)
@@ -173,8 +173,11 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     /* Jobs that were pushed without a group are in the default group, which users do not see. */
     if (!jobq__group_is_user_defined(group->name))
         queue->has_default_group = is_active;
+    /* This sets a timer for when the rate limit will allow another job. */
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
-    queue->active_groups += is_active - group->was_active;
+
+    if (is_active != group->was_active)
+        queue->active_groups += is_active ? 1 : -1;
     if (is_active)
         jobq__group_state_put(txn, key, group);
     else

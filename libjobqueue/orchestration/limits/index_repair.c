@@ -41,28 +41,41 @@ static bool is_valid_wait_list_key(jobq__txn *txn, jobq__group_state *group, job
            jobq__slice_equal(key, jobq__lane_get(txn, &group->base, jobq__lane_suffix(lane))->key);
 }
 
+/* Without its key, no round would return to a group whose record is unreadable. Such a group gets a
+ * timer instead, which is retried until the record can be read. */
+static void delete_invalid_key(jobq__txn *txn, const jobq__group_state *group, jobq_slice key)
+{
+    if (group && group->unreadable)
+        jobq__limits_examine_later(txn, group->name);
+    jobq__txn_delete(txn, key);
+}
+
+/* A round does not read an index from which it wants no jobs. */
+static bool was_read(const jobq_kv_range *page)
+{
+    return page->limit > 0;
+}
+
 /* Repairs the part of the runnable index that was read, and the queue's count of its keys. Saving a
  * group never moves an invalid key, so that key would stay at the front of the index forever. */
 static void repair_runnable_index(jobq__txn *txn, jobq__queue_state *queue,
                                   const jobq__loaded_groups *groups,
                                   const jobq_kv_range *next_groups)
 {
-    const int64_t count = (int64_t)next_groups->count;
-    const bool has_read_all = next_groups->limit > 0 && !next_groups->more;
+    const int64_t keys_read = (int64_t)next_groups->count;
+    const bool has_read_all = was_read(next_groups) && !next_groups->more;
     bool is_damaged =
-        count > queue->runnable_groups || (has_read_all && count < queue->runnable_groups);
+        has_read_all ? keys_read != queue->runnable_groups : keys_read > queue->runnable_groups;
 
     if (is_damaged)
-        queue->runnable_groups = count;
+        queue->runnable_groups = keys_read;
     for (size_t i = 0; i < next_groups->count; i++) {
         const jobq_slice key = next_groups->items[i].key;
         const jobq__group_state *group = jobq__groups_find(groups, jobq__runnable_key_group(key));
 
         if (is_valid_runnable_key(txn, group, key))
             continue;
-        if (group && group->unreadable)
-            jobq__limits_examine_later(txn, group->name);
-        jobq__txn_delete(txn, key);
+        delete_invalid_key(txn, group, key);
         queue->runnable_groups--;
         is_damaged = true;
     }
@@ -75,19 +88,18 @@ static void repair_wait_list(jobq__txn *txn, jobq__queue_state *queue,
                              const jobq__loaded_groups *groups, jobq__wait_list *list)
 {
     for (size_t i = 0; i < list->page.count; i++) {
-        const jobq_slice key = list->page.items[i].key, name = jobq__wait_list_lane(list, i, NULL);
-        jobq__group_state *group = jobq__groups_find(groups, name);
+        const jobq_slice key = list->page.items[i].key;
+        const jobq_slice lane = jobq__wait_list_lane(list, i, /* turn_out */ NULL);
+        jobq__group_state *group = jobq__groups_find(groups, lane);
 
-        if (is_valid_wait_list_key(txn, group, name, key))
+        if (is_valid_wait_list_key(txn, group, lane, key))
             continue;
-        if (group && group->unreadable)
-            jobq__limits_examine_later(txn, group->name);
-        jobq__txn_delete(txn, key);
+        delete_invalid_key(txn, group, key);
         start_index_rebuild(txn, queue);
     }
     /* If the whole list was read, assume that it is empty. Saving a group that stays in the list
      * sets has_keys again. */
-    if (list->page.limit > 0)
+    if (was_read(&list->page))
         list->has_keys = list->page.more;
 }
 

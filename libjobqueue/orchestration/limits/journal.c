@@ -9,7 +9,7 @@
  *
  * Three kinds of entries concern limits:
  *
- * - ARRIVAL: jobs became blocked.
+ * - ARRIVAL: jobs became blocked. These are in round->arrivals, and the others in round->entries.
  * - CHANGE: a job's "admission flags" (JOBQ_ADMISSION_*), which say how it counts against
  *   limits, went from old_admission to new_admission. A job that ends loses ADMITTED, for
  *   example.
@@ -30,17 +30,20 @@ static int64_t count_changed_jobs(const jobq_journal_entry *entry)
 {
     if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
         return entry->count;
+    /* An entry without a group concerns no limit. It may report the end of a job in a batch. */
     return entry->kind == JOBQ_JOURNAL_CHANGE && entry->group.n > 0 ? 1 : 0;
 }
 
 static void apply_to_queue(jobq__queue_state *queue, const jobq_journal_entry *entry)
 {
-    if (entry->reason != JOBQ__ALREADY_APPLIED_TO_QUEUE) /* by an earlier try (unreadable.h) */
+    /* If a group's record is damaged, its entries are marked in `reason` and retried later
+     * (unreadable.h). The queue must not count them twice. */
+    if (entry->reason != JOBQ__ALREADY_APPLIED_TO_QUEUE)
         jobq__queue_change_usage(queue, jobq__lane_suffix(entry->group), entry->old_admission,
                                  entry->new_admission, count_changed_jobs(entry));
     /* A shortfall means that blocked jobs were deleted, which the journal does not report. Other
-     * groups have probably been emptied too, so many are examined at once. With a concurrency of 1,
-     * each round would otherwise discover only one of them. */
+     * groups have probably been emptied too, so many extra groups (`lookahead`) are read. With a
+     * concurrency of 1, each round would otherwise discover only one of them. */
     if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
         queue->lookahead = JOBQ__MAX_LOOKAHEAD;
 }

@@ -30,7 +30,10 @@ static jobq_slice key_of_lane(jobq__txn *txn, jobq_slice group, const jobq__lane
 }
 
 /* A lane has two conditions. `stored_condition` is the one in the group's record. Each round works
- * out `condition` afresh (candidates.c), because a more urgent job may have arrived. */
+ * out `condition` afresh (candidates.c), because a more urgent job may have arrived.
+ *
+ * A condition's priority is JOBQ__TOP_PRIORITY, unless the lane must wait for more urgent jobs. It
+ * is then the priority of the lane's first job. */
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
 {
     const jobq__condition condition = {selectors, JOBQ__TOP_PRIORITY};
@@ -45,11 +48,11 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
 {
     jobq__lane *last = base;
 
-    if (jobq__slice_equal(base->selectors, selectors))
-        return base;
-    for (; last->next; last = last->next)
-        if (jobq__slice_equal(last->next->selectors, selectors))
-            return last->next;
+    for (jobq__lane *lane = base; lane; lane = lane->next) {
+        if (jobq__slice_equal(lane->selectors, selectors))
+            return lane;
+        last = lane;
+    }
 
     last->next = jobq__txn_alloc(txn, sizeof(*last));
     if (!last->next)

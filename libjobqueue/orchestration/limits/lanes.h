@@ -28,6 +28,7 @@
 typedef struct jobq__lane {
     struct jobq__lane *next;
     jobq_slice selectors; /* empty for the base lane, into which the group's jobs are pushed */
+    bool has_jobs;        /* false if the lane is known to be empty; it is then not stored */
     /* The group's turn when the lane began to wait, or 0 before that. The lane keeps it, because
      * each of Alice's mails would otherwise send her exports to the back of their wait list. */
     int64_t turn;
@@ -36,12 +37,11 @@ typedef struct jobq__lane {
 
     /* The remaining fields last for one round. */
 
-    bool has_jobs; /* the lane may have blocked jobs */
     /* What the lane waits for now. Each round works this out again, because a more urgent job may
-     * have arrived. It starts as the lane's own selectors with JOBQ__TOP_PRIORITY. */
+     * have arrived. Until its jobs are read, the lane waits only for its own selectors. */
     jobq__condition condition;
     const jobq_peek_range *peeked; /* its first jobs, if this round has read them */
-    int64_t admitting;             /* jobs that this round admits */
+    int64_t admitting;             /* jobs that this round makes ready */
 } jobq__lane;
 
 /* Initializes a lane without jobs. */
@@ -53,7 +53,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
 /* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors);
 /* Whether the lane waits for a selector's limit or for more urgent jobs, and so belongs in a wait
- * list. Alice's mails do neither. A round finds them in the index of groups instead (state.h). */
+ * list. Alice's mails do neither. A round finds them in the index of groups (group_state.h). */
 bool jobq__lane_is_conditional(const jobq__lane *lane);
 /* Puts a group's lanes into the wait lists for their current conditions. While the group's own
  * limits are full, its lanes are in no list. */

@@ -25,8 +25,8 @@
 
 enum { SCAN_PAGE = 100 }; /* groups per round */
 
-/* A changed limit for a prefix, such as "customer-*", may concern any group. It starts a scan,
- * which loads all groups, one page per round. */
+/* When a user changes a group's limit, a journal entry "announces" that group. If it is a prefix,
+ * such as "customer-*", any group may be concerned. A scan then loads them, one page per round. */
 static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_state *queue)
 {
     for (size_t i = 0; i < round->entry_count; i++) {
@@ -88,7 +88,7 @@ static void add_next_groups(jobq__buf *names, const jobq__queue_state *queue,
         add_group_of(names, jobq__runnable_key_group(next_groups->items[i].key));
     for (const jobq__wait_list *list = queue->lanes.lists; list; list = list->next)
         for (size_t i = 0; i < list->page.count; i++)
-            add_group_of(names, jobq__wait_list_lane(list, i, NULL));
+            add_group_of(names, jobq__wait_list_lane(list, i, /* turn_out */ NULL));
 }
 
 /* Sorts `names`, and loads each group once. All share one round trip. */

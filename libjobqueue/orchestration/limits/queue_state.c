@@ -53,6 +53,7 @@ void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
 
 void jobq__queue_state_put(jobq__txn *txn, const jobq__queue_state *queue)
 {
+    /* The lanes must be encoded first, because that uses the same buffer as `value`. */
     const jobq_slice lanes = jobq__queue_lanes_encode(&queue->lanes);
     jobq__buf *value = jobq__txn_encoder(txn);
 

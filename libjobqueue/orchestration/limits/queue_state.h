@@ -16,7 +16,7 @@
 typedef struct {
     jobq__shared_rules rules; /* the configured limits and pauses */
     jobq__usage usage;        /* how much of the queue's limit all groups use together */
-    int64_t last_served_turn; /* the virtual time, or "clock", of stride.h */
+    int64_t last_served_turn; /* how far the groups have got in taking turns (stride.h) */
 
     /* The numbers of GROUP and of RUNNABLE keys. A group is active, and so has a GROUP key, while
      * it has blocked jobs or uses part of a limit. */

@@ -164,8 +164,10 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 {
     const jobq_slice subject = item->subject;
 
-    if (item->kind != JOBQ__BY_PREFIX)
-        return item->kind == JOBQ__BY_GROUP ? subject : jobq__slice_text("");
+    if (jobq__rule_has_selector(item))
+        return jobq__slice_text("");
+    if (item->kind == JOBQ__BY_GROUP)
+        return subject;
     jobq__buf_addf(jobq__txn_encoder(txn), "%.*s*", (int)subject.n, (const char *)subject.p);
     return jobq__txn_encoded(txn);
 }

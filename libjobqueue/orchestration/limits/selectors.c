@@ -134,10 +134,14 @@ bool jobq__selectors_include(jobq_slice selectors, jobq_slice other)
 /* `tags` is NULL or a list that is separated by commas. */
 static bool has_tag(const char *tags, jobq_slice tag)
 {
-    for (size_t n; tags && *tags; tags += n + (tags[n] == ',')) {
-        n = strcspn(tags, ",");
-        if (jobq__slice_equal(tag, jobq__slice(tags, n)))
+    while (tags && *tags) {
+        const size_t length = strcspn(tags, ",");
+
+        if (jobq__slice_equal(tag, jobq__slice(tags, length)))
             return true;
+        tags += length;
+        if (*tags == ',')
+            tags++;
     }
     return false;
 }
@@ -167,7 +171,7 @@ static int compare_ids(const void *a, const void *b)
 }
 
 /* Returns the set of selectors that match a job. `header` has the job's encoded options, including
- * its tags, and `body` is its payload. */
+ * its tags, and `body` is its payload. Matches beyond the maximum size of a set are ignored. */
 jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
                                    jobq_slice header, jobq_slice body)
 {
@@ -181,15 +185,16 @@ jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rul
         jobq__txn_fail(txn, jobq__error_nomem());
     for (size_t i = 0; i < rules->count && !txn->error && n + ID_SIZE <= sizeof(selectors); i++) {
         const jobq__shared_rule *item = &rules->items[i];
+        char id[ID_SIZE];
 
         if (jobq__rule_has_ended(txn, &item->rule) ||
             !selects_job(txn, item, display_name, &fields, body))
             continue;
-        write_id(item, selectors + n);
-        /* The id is kept only if it is new. A selector with both a pause and a limit matches
-         * twice. */
-        if (!has_id(jobq__slice(selectors, n), jobq__slice(selectors + n, ID_SIZE)))
-            n += ID_SIZE;
+        write_id(item, id);
+        if (has_id(jobq__slice(selectors, n), jobq__slice(id, ID_SIZE)))
+            continue; /* a selector with both a pause and a limit matches twice */
+        memcpy(selectors + n, id, ID_SIZE);
+        n += ID_SIZE;
     }
 
     if (n == 0)

@@ -54,7 +54,7 @@ static bool is_before(jobq__place a, jobq__place b)
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
 }
 
-/* ---- lanes that wait for a limit ------------------------------------------------------------- */
+/* ---- a group's place in line ----------------------------------------------------------------- */
 
 /* A limit can be restricted to the jobs with a certain name, tag or argument, its "selector".
  * With a limit on the name "export", a customer's exports wait in a list of their own, a "lane"
@@ -91,12 +91,13 @@ static jobq__place find_place(const jobq__stride_scheduler *self, const jobq__gr
 static bool may_overtake_wait_list(const jobq__stride_scheduler *self, jobq__place place)
 {
     for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
-        jobq__place last;
+        jobq_slice last_lane;
+        int64_t last_turn;
 
         if (!list->page.more || list->page.count == 0)
             continue;
-        last.group = jobq__lane_group(jobq__wait_list_lane(list, list->page.count - 1, &last.turn));
-        if (is_before(last, place) &&
+        last_lane = jobq__wait_list_lane(list, list->page.count - 1, &last_turn);
+        if (is_before((jobq__place){last_turn, jobq__lane_group(last_lane)}, place) &&
             jobq__selectors_room(&self->queue->lanes, list->condition.selectors) > 0)
             return true;
     }

@@ -85,7 +85,8 @@ void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
 /* Encodes a log of starts, oldest first, and merges those in the same bucket of time. */
 typedef struct {
     jobq__buf *out;
-    int64_t bucket_ms;
+    int64_t bucket_ms, now_ms;
+    int64_t ended_jobs;   /* how many of the starts still to be added are of jobs that have ended */
     int64_t at_ms, count; /* the last pair, which is not written yet */
 } start_writer;
 
@@ -110,17 +111,15 @@ static void add_to_bucket(start_writer *writer, int64_t at_ms, int64_t count)
 }
 
 /* Logs `count` starts at `at_ms`, which includes the safety margin. A job that has ended has
- * certainly begun and needs no margin, so up to `ended_jobs` of the starts are dated no later than
- * now. Returns how many those were. */
-static int64_t add_starts(start_writer *writer, int64_t at_ms, int64_t count, int64_t ended_jobs,
-                          int64_t now_ms)
+ * certainly begun and needs no margin, so its start is dated no later than now. */
+static void add_starts(start_writer *writer, int64_t at_ms, int64_t count)
 {
-    const int64_t without_margin = ended_jobs > 0 ? jobq__min(ended_jobs, count) : 0;
-    const int64_t now_rounded_up_ms = now_ms + 1;
+    const int64_t ended = jobq__min(writer->ended_jobs, count);
+    const int64_t now_rounded_up_ms = writer->now_ms + 1;
 
-    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), without_margin);
-    add_to_bucket(writer, at_ms, count - without_margin);
-    return without_margin;
+    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), ended);
+    add_to_bucket(writer, at_ms, count - ended);
+    writer->ended_jobs -= ended;
 }
 
 /* Rewrites start_log to drop the margins of jobs that have ended, and appends the starts that this
@@ -136,19 +135,20 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
      * has learnt of. That start's permit would then return too soon. */
     const int64_t now_ms = txn->last_read_ms;
     const int64_t running = usage->admitted - usage->unstarted;
-    int64_t ended_left = usage->started - running; /* ended jobs not yet matched to a start */
     start_writer writer = {.out = jobq__txn_encoder(txn),
-                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD};
+                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD,
+                           .now_ms = now_ms,
+                           .ended_jobs = jobq__max(usage->started - running, 0)};
     jobq__decoder in = jobq__decoder_of(usage->start_log);
 
     while (in.n >= PAIR_SIZE) {
         const int64_t at_ms = jobq__decode_int(&in);
         const int64_t count = jobq__decode_int(&in);
 
-        ended_left -= add_starts(&writer, at_ms, count, ended_left, now_ms);
+        add_starts(&writer, at_ms, count);
     }
     if (usage->unlogged_starts > 0) {
-        add_starts(&writer, now_ms + margin_ms, usage->unlogged_starts, ended_left, now_ms);
+        add_starts(&writer, now_ms + margin_ms, usage->unlogged_starts);
         usage->unlogged_starts = 0;
     }
     flush_pair(&writer);
@@ -260,19 +260,19 @@ static int64_t next_round_at(const jobq__usage *usage, bool has_waiting)
  * timer: it is the name of the limited group, for example. */
 static void update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
 {
-    const int64_t at_ms = next_round_at(usage, has_waiting);
-    jobq__timer timer = {usage->timer_at_ms, JOBQ__OWNER_LIMITS, subject};
-    const bool is_pending = timer.at_ms > txn->now_ms;
-    const bool fires_in_time = at_ms == 0 || timer.at_ms <= at_ms;
+    const int64_t old_ms = usage->timer_at_ms, new_ms = next_round_at(usage, has_waiting);
+    const bool is_pending = old_ms > txn->now_ms;
+    const bool fires_in_time = new_ms == 0 || old_ms <= new_ms;
 
-    /* A timer that fires too early is harmless, and keeping it saves two writes per job. */
+    /* A timer that fires too early is harmless, and keeping it saves two writes per job. Without
+     * `started` jobs, however, no permit will return, and the usage may be about to be deleted. */
     if (is_pending && fires_in_time && usage->started > 0)
         return;
-    if (timer.at_ms > 0)
-        jobq__timer_cancel(txn, timer);
-    usage->timer_at_ms = timer.at_ms = at_ms;
-    if (at_ms > 0)
-        jobq__timer_set(txn, timer);
+    if (old_ms > 0)
+        jobq__timer_cancel(txn, (jobq__timer){old_ms, JOBQ__OWNER_LIMITS, subject});
+    if (new_ms > 0)
+        jobq__timer_set(txn, (jobq__timer){new_ms, JOBQ__OWNER_LIMITS, subject});
+    usage->timer_at_ms = new_ms;
 }
 
 void jobq__usage_end_round(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)

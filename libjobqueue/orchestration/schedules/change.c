@@ -7,6 +7,9 @@
  * (location.h). Each operation reads the location into `ref`, and calls its try_* function. If
  * another process has moved the schedule meanwhile, that function returns JOBQ__LOCATION_CHANGED,
  * and the operation starts again.
+ *
+ * A schedule's definition comes from an API call, or from a worker that "declares" it, which means
+ * that it has the schedule in its code. Workers list their declarations in the store.
  */
 #include "orchestration/schedules/change.h"
 
@@ -83,7 +86,8 @@ int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
 static int try_remove(jobq__schedule_ref *ref, void *unused)
 {
     bool existed = false;
-    const int rc = ref->location.queue.p ? jobq__schedule_move_or_remove(ref, NULL, &existed) : 0;
+    const int rc =
+        ref->location.queue.p ? jobq__schedule_move_or_remove(ref, /* wanted */ NULL, &existed) : 0;
 
     (void)unused;
     if (rc != 0)
@@ -114,8 +118,6 @@ int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
     return run_change(store, name, try_set_paused, &paused);
 }
 
-/* A definition comes from an API call, or from a worker that "declares" the schedule, which means
- * that it has the schedule in its code. Workers list their declarations in the store. */
 typedef struct {
     const jobq__schedule *wanted; /* the definition to store */
     jobq_schedule_change outcome; /* output */
@@ -158,6 +160,7 @@ static int try_store(jobq__schedule_ref *ref, void *argument)
 {
     store_request *request = argument;
     const jobq_slice queue = request->wanted->job.queue;
+    const bool is_new = !ref->location.queue.p;
     bool existed;
     int rc;
 
@@ -168,7 +171,7 @@ static int try_store(jobq__schedule_ref *ref, void *argument)
     rc = jobq__index_add_queue(ref->store, JOBQ__KEY_SCHEDULE, queue);
     if (rc < 0)
         return rc;
-    if (!ref->location.queue.p) {
+    if (is_new) {
         rc = jobq__location_replace(ref, (jobq__schedule_location){.queue = queue});
         return rc ? rc : store_in_place(ref, request);
     }

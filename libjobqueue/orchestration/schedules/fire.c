@@ -37,7 +37,7 @@ typedef struct {
     const jobq_worker_record *workers;
 
     /* Output: */
-    const jobq__tick_result *results;
+    const jobq__tick_result *results; /* one per schedule, for logging after the commit */
     char *warning;
     size_t warning_size;
 } tick_state;
@@ -57,9 +57,10 @@ static void read_queue_once(tick_state *state)
         rc = jobq__store_capacity(txn->store, &capacity);
     if (rc == 0 && capacity.capacity > 0)
         rc = jobq__store_counts(txn->store, txn->queue, &counts);
-    jobq__txn_fail(txn, rc);
-    if (rc < 0)
+    if (rc < 0) {
+        jobq__txn_fail(txn, rc);
         return;
+    }
 
     state->knows_queue = true;
     state->is_queue_paused = jobq__pause_is_active(
@@ -114,9 +115,9 @@ static void set_retry_timer(jobq__txn *txn, const jobq__schedule *schedule)
 static int64_t first_tick_to_push(const jobq__schedule *schedule, const jobq__timing *timing,
                                   int64_t now_ms)
 {
+    const int ticks_to_keep = schedule->missed == JOBQ__MISSED_ALL ? JOBQ__MAX_MISSED_JOBS : 1;
     const int64_t tick_ms =
-        jobq__timing_skip_to_last(timing, schedule->next_ms, now_ms,
-                                  schedule->missed == JOBQ__MISSED_ALL ? JOBQ__MAX_MISSED_JOBS : 1);
+        jobq__timing_skip_to_last(timing, schedule->next_ms, now_ms, ticks_to_keep);
 
     if (schedule->missed == JOBQ__MISSED_SKIP && now_ms - tick_ms > MISSED_AFTER_MS)
         return jobq__timing_next(timing, tick_ms);
@@ -152,7 +153,7 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
         tick_ms = jobq__timing_next(timing, tick_ms);
     }
 
-    schedule->skipped += result->missed;
+    schedule->skipped += result->missed; /* the total of all rounds */
     result->skipped = schedule->skipped;
     result->push_count = txn->commit.push_count - result->first_push;
     result->last_ms = schedule->last_ms;
@@ -168,7 +169,7 @@ static void postpone_unreadable(tick_state *state, jobq_slice name)
     jobq__timer_set(state->txn, jobq__schedule_timer(name, state->txn->now_ms + MIN_RETRY_MS));
     if (state->txn->error)
         return;
-    jobq__schedule_fail_unreadable(name);
+    jobq__schedule_fail_unreadable(name); /* only to get its error message */
     snprintf(state->warning, state->warning_size, "%s", jobq_error_message(jobq_error_last()));
     jobq__error_clear();
 }
@@ -225,6 +226,7 @@ static void handle_timer(tick_state *state, jobq__timer timer)
     jobq__schedule_put(txn, &schedule);
 }
 
+/* Requests the record by which jobq__schedules_check_clock notices that the clock was set back. */
 void jobq__schedules_prefetch(jobq__txn *txn)
 {
     jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
@@ -245,6 +247,6 @@ const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *wa
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
-    jobq__schedules_check_clock(txn);
+    jobq__schedules_check_clock(txn); /* corrects the next ticks if the clock was set back */
     return state.results;
 }

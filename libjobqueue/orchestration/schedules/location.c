@@ -30,14 +30,15 @@ static int read_key(const jobq__schedule_ref *ref, jobq_slice queue, jobq__key_k
                     jobq_slice *value_out)
 {
     jobq__txn txn;
+    jobq_slice value;
     int rc;
 
     *value_out = jobq__slice(NULL, 0);
     if (!queue.p)
         return 0;
     jobq__txn_init(&txn, ref->store, queue);
-    if (!jobq__batch_copy_slice(ref->memory, value_out,
-                                jobq__txn_get(&txn, jobq__txn_key(&txn, kind, ref->name))))
+    value = jobq__txn_get(&txn, jobq__txn_key(&txn, kind, ref->name));
+    if (!jobq__batch_copy_slice(ref->memory, value_out, value))
         jobq__txn_fail(&txn, jobq__error_nomem());
     rc = txn.error;
     jobq__txn_free(&txn);
@@ -64,7 +65,8 @@ int jobq__schedule_read(const jobq__schedule_ref *ref, jobq_slice queue,
                                                       : jobq__schedule_fail_unreadable(ref->name);
 }
 
-/* Returns false if the record is unreadable. A missing one gives a location without queues. */
+/* Returns false if the record is unreadable. A missing one gives a location without queues. The
+ * fields after `queue` describe a move or removal that is in progress (move.c). */
 static bool decode_location(jobq_slice value, jobq__schedule_location *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -187,20 +189,21 @@ static void repair_location(jobq__txn *txn, void *name)
         .store = txn->store, .name = *(const jobq_slice *)name, .memory = &txn->batch};
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, ref.name);
     jobq_batch queues = {0};
-    jobq_slice schedule = {0};
     jobq__schedule_location location;
 
     if (decode_location(jobq__txn_get(txn, key), &location))
         return;
     jobq__txn_delete(txn, key);
     jobq__txn_fail(txn, jobq__index_queues(txn->store, JOBQ__KEY_SCHEDULE, &queues));
-    for (const jobq_record *listed = queues.first; listed && !schedule.p && !txn->error;
-         listed = listed->next) {
+    for (const jobq_record *listed = queues.first; listed && !txn->error; listed = listed->next) {
+        jobq_slice schedule;
+
         jobq__txn_fail(txn, read_key(&ref, listed->queue, JOBQ__KEY_SCHEDULE, &schedule));
         if (schedule.p) {
             encode_location(jobq__txn_encoder(txn),
                             (jobq__schedule_location){.queue = listed->queue});
             jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+            break;
         }
     }
     jobq__batch_free(&queues);

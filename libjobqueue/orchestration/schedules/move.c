@@ -24,7 +24,7 @@
 #include "orchestration/schedules/update.h"
 #include "util/rng.h"
 
-/* Keeps a moving schedule from pushing jobs in its old queue, so that no tick runs in both queues.
+/* Step 2: keeps the schedule from pushing jobs in its old queue, so that no tick runs in both.
  * The field `held` is the reason why a schedule cannot push at present. */
 static void stop_ticks(jobq__txn *txn, const jobq__schedule_ref *ref, const void *unused)
 {
@@ -37,7 +37,8 @@ static void stop_ticks(jobq__txn *txn, const jobq__schedule_ref *ref, const void
     jobq__schedule_put(txn, &schedule);
 }
 
-/* Stores a moving schedule in its new queue, from the definition that its location carries. */
+/* Step 3: stores the definition that the location carries. jobq__schedule_put_definition reads the
+ * next tick from the old queue. */
 static void put_moved(jobq__txn *txn, const jobq__schedule_ref *ref, const void *argument)
 {
     const jobq_slice *encoded_definition = argument;
@@ -57,12 +58,13 @@ static bool is_only_schedule(jobq__txn *txn, jobq_slice name)
            jobq__schedule_record(txn, name).p;
 }
 
+/* Step 4: deletes the schedule and the timer for its next tick. */
 static void delete_schedule(jobq__txn *txn, const jobq__schedule_ref *ref, const void *unused)
 {
     jobq__schedule schedule;
 
     (void)unused;
-    /* A queue's schedules share a record of the clock, which is deleted with the last of them. */
+    /* A queue's schedules share one record that detects a clock that was set back. */
     if (is_only_schedule(txn, ref->name))
         jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
     if (jobq__schedule_decode(jobq__schedule_record(txn, ref->name), &schedule))
@@ -70,14 +72,15 @@ static void delete_schedule(jobq__txn *txn, const jobq__schedule_ref *ref, const
     jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, ref->name));
 }
 
-/* Completes the move or removal that the location describes. Any process may do so, because each
+/* Runs steps 2 to 5 of the move or removal in the location. Any process may do so, because each
  * step can be repeated. Returns JOBQ__LOCATION_CHANGED if another process was faster. */
 int jobq__schedule_finish_move(jobq__schedule_ref *ref)
 {
     const jobq__schedule_location move = ref->location;
+    const bool is_removal = !move.queue.p;
     int rc = 0;
 
-    if (move.queue.p) {
+    if (!is_removal) {
         rc = jobq__schedule_commit(ref, move.old_queue, stop_ticks, NULL);
         if (rc == 0)
             rc = jobq__schedule_commit(ref, move.queue, put_moved, &move.definition);
@@ -92,6 +95,7 @@ int jobq__schedule_finish_move(jobq__schedule_ref *ref)
 int jobq__schedule_move_or_remove(jobq__schedule_ref *ref, const jobq__schedule *wanted,
                                   bool *existed_out)
 {
+    /* The nonce distinguishes this move from a later one between the same queues. */
     jobq__schedule_location move = {.old_queue = ref->location.queue,
                                     .nonce = (int64_t)jobq__rng_u64()};
     jobq__buf encoded = {0};
@@ -111,7 +115,7 @@ int jobq__schedule_move_or_remove(jobq__schedule_ref *ref, const jobq__schedule 
     }
 
     if (rc == 0)
-        rc = jobq__location_replace(ref, move);
+        rc = jobq__location_replace(ref, move); /* step 1 */
     if (rc != 0)
         return rc;
     rc = jobq__schedule_finish_move(ref);
