@@ -19,18 +19,22 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* Writes the message that `conflicts` jobs of one schedule were dropped. `result` is what the round
+ * did for that schedule: it tried to push the ticks from first_ms to last_ms, and previous_ms is
+ * the last tick that was pushed before. */
 static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
 {
+    /* All jobs of a schedule have the same unique key, so at most the first was stored. */
+    const bool first_was_stored = conflicts < (int64_t)result->push_count;
+    const int64_t actual_last_ms = first_was_stored ? result->first_ms : result->previous_ms;
+    const int64_t assumed_last_ms = result->last_ms;
     jobq__buf *out = jobq__txn_encoder(txn);
 
-    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
+    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES); /* other features use the journal too */
     jobq__encode_bytes(out, result->name);
     jobq__encode_int(out, conflicts);
-    jobq__encode_int(out, result->last_ms); /* the last tick that was assumed to be pushed */
-    /* The last tick that really was pushed. All jobs of a schedule have the same unique key, so at
-     * most the first of this round has been stored. */
-    jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
-                                                                  : result->previous_ms);
+    jobq__encode_int(out, assumed_last_ms);
+    jobq__encode_int(out, actual_last_ms);
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
@@ -40,25 +44,29 @@ void jobq__schedules_apply_conflicts(jobq__txn *txn, const jobq_journal_entry *e
     jobq__decoder in = jobq__decoder_of(entry->data);
     jobq__schedule schedule;
     jobq_slice name;
-    int64_t conflicts, assumed_ms, pushed_ms;
+    int64_t conflicts, assumed_last_ms, actual_last_ms;
+    bool is_in_range;
 
     if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_SCHEDULES)
         return;
     name = jobq__decode_bytes(&in);
     conflicts = jobq__decode_int(&in);
-    assumed_ms = jobq__decode_int(&in);
-    pushed_ms = jobq__decode_int(&in);
-    if (in.failed || name.n > JOBQ__SCHEDULE_NAME_MAX || conflicts < 1 ||
-        conflicts > JOBQ__MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS) {
-        jobq__txn_fail_input(txn);
+    assumed_last_ms = jobq__decode_int(&in);
+    actual_last_ms = jobq__decode_int(&in);
+    is_in_range = name.n <= JOBQ__SCHEDULE_NAME_MAX && conflicts >= 1 &&
+                  conflicts <= JOBQ__MAX_MISSED_JOBS && actual_last_ms >= 0 &&
+                  actual_last_ms <= JOBQ__NEVER_MS;
+
+    if (in.failed || !is_in_range) {
+        jobq__txn_fail_input(txn); /* the message is damaged */
     } else if (!jobq__txn_has_room(txn)) {
         /* The commit is full, so the message goes back into the journal for the next round. */
         jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
         jobq__txn_append(txn, jobq__txn_sealed(txn));
     } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
         schedule.skipped += conflicts;
-        if (schedule.last_ms == assumed_ms)
-            schedule.last_ms = pushed_ms;
+        if (schedule.last_ms == assumed_last_ms) /* no later tick was pushed meanwhile */
+            schedule.last_ms = actual_last_ms;
         jobq__schedule_put(txn, &schedule);
     }
 }
@@ -102,10 +110,11 @@ bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *resul
             report_skips(result, conflicts, listener, user_data);
     }
 
+    /* The messages only correct statistics, so losing them to a failover or error is acceptable. */
     messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
     if (messages.error)
-        jobq__error_clear(); /* only the count is lost */
+        jobq__error_clear();
     jobq__txn_free(&messages);
     return has_appended;
 }

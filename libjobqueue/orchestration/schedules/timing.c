@@ -13,7 +13,7 @@
 /* A zone could skip every local time that an expression matches, so the search needs an end. The
  * rarest date, February 29 on a given weekday, recurs within 40 years. */
 enum { MAX_SEARCH_SECONDS = 41 * 366 * JOBQ__DAY_SECONDS };
-enum { MAX_COUNTED_TICKS = 1000 };
+enum { MAX_COUNTED_TICKS = 1000 }; /* cron ticks can only be counted one by one */
 
 int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out)
 {
@@ -48,16 +48,17 @@ void jobq__timing_free(jobq__timing *timing)
 static int64_t search_start(const jobq__timing *timing, jobq__zone_period period, int64_t at)
 {
     const int64_t local = at + period.offset;
+    const bool is_first_period = period.start <= 0; /* no change of the clocks since 1970 */
     int64_t previous_end; /* the local time at which the previous period ended */
-    bool is_repeated_time;
 
-    if (period.start <= 0 || jobq__cron_matches_every_hour(&timing->cron))
+    if (is_first_period || jobq__cron_matches_every_hour(&timing->cron))
         return local;
     previous_end = period.start + jobq__zone_period_at(&timing->zone, period.start - 1).offset;
-    is_repeated_time = previous_end > local;
-    if (is_repeated_time && timing->cron.has_minute_wildcard)
-        return local;
-    return at == period.start || is_repeated_time ? previous_end : local;
+    if (local < previous_end) /* the clocks went back, and this local time is repeated */
+        return timing->cron.has_minute_wildcard ? local : previous_end;
+    if (at == period.start) /* include any local times that the clocks have just skipped */
+        return previous_end;
+    return local;
 }
 
 /* Searches one period after another, because a local time maps to one Unix time only within a
@@ -126,6 +127,7 @@ int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, 
     return high_ms;
 }
 
+/* Counts the ticks from `first_ms`, which is a tick, up to but excluding `end_ms`. */
 int64_t jobq__timing_count(const jobq__timing *timing, int64_t first_ms, int64_t end_ms)
 {
     int64_t count = 0;

@@ -22,7 +22,8 @@ static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
     jobq__timing_free(&timing);
 }
 
-/* Stores `schedule`, and moves its timer from old_next_ms to its next tick. */
+/* Stores `schedule`, and moves its timer from old_next_ms (0 for a new schedule) to its next
+ * tick. */
 static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old_next_ms)
 {
     schedule->held = JOBQ__HELD_NO;           /* forget why a due tick could not be pushed */
@@ -34,6 +35,9 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
+/* Pauses the schedule if *argument is true, and otherwise resumes it. Like
+ * jobq__schedule_put_definition, this is a callback of jobq__schedule_commit, hence the void
+ * pointer. */
 void jobq__schedule_put_paused(jobq__txn *txn, const jobq__schedule_ref *ref, const void *argument)
 {
     const bool paused = *(const bool *)argument;
@@ -75,8 +79,8 @@ bool jobq__schedule_same_definition(const jobq__schedule *a, const jobq__schedul
            a->job.tracked == b->job.tracked && a->job.dedup_ms == b->job.dedup_ms;
 }
 
-/* Stores a new definition, and keeps the existing schedule's pause, ticks and counters. During a
- * move, these come from the old queue. A changed timing starts afresh from now. */
+/* Stores a new definition, and keeps the existing schedule's pause, ticks and counters. A changed
+ * timing starts afresh from now. */
 void jobq__schedule_put_definition(jobq__txn *txn, const jobq__schedule_ref *ref,
                                    const void *definition)
 {
@@ -84,6 +88,8 @@ void jobq__schedule_put_definition(jobq__txn *txn, const jobq__schedule_ref *ref
     jobq__schedule old = {0};
     bool existed = jobq__schedule_get(txn, ref->name, &old);
 
+    /* If the definition names another queue than before, the existing schedule is still in the old
+     * one. */
     if (!existed && !txn->error)
         jobq__txn_fail(txn, jobq__schedule_read(ref, ref->location.old_queue, &old, &existed));
     if (txn->error)

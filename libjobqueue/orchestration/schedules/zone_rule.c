@@ -22,7 +22,7 @@ static char peek(const jobq__scanner *in)
 
 static int read_number(jobq__scanner *in, int min, int max)
 {
-    const int value = (int)jobq__scan_number(in, 1, 3);
+    const int value = (int)jobq__scan_number(in, 1, 3); /* one to three digits */
 
     in->failed |= value < min || value > max;
     return value;
@@ -34,8 +34,10 @@ static int64_t read_time(jobq__scanner *in, int max_hours)
     const bool is_negative = !jobq__scan_accept(in, "+") && jobq__scan_accept(in, "-");
     int64_t seconds = (int64_t)read_number(in, 0, max_hours) * HOUR_SECONDS;
 
-    for (int64_t unit = 60; unit > 0 && jobq__scan_accept(in, ":"); unit /= 60)
-        seconds += read_number(in, 0, 59) * unit;
+    if (jobq__scan_accept(in, ":"))
+        seconds += (int64_t)read_number(in, 0, 59) * 60;
+    if (jobq__scan_accept(in, ":"))
+        seconds += read_number(in, 0, 59);
     return is_negative ? -seconds : seconds;
 }
 
@@ -106,8 +108,8 @@ bool jobq__zone_rule_parse(jobq_slice text, jobq__zone_rule *rule_out)
 static int64_t day_of_change(const jobq__zone_change *change, int64_t year)
 {
     enum { JULIAN_MARCH_1 = 60 };
-    int64_t first;
-    int day;
+    int64_t month_start;
+    int days_into_month;
 
     if (change->kind == 'n')
         return jobq__date_to_days(year, 1, 1) + change->day;
@@ -116,10 +118,13 @@ static int64_t day_of_change(const jobq__zone_change *change, int64_t year)
                    ? jobq__date_to_days(year, 1, 1) + change->day - 1
                    : jobq__date_to_days(year, 3, 1) + change->day - JULIAN_MARCH_1;
 
+    /* For the kind 'M', change->day is a weekday. */
+    month_start = jobq__date_to_days(year, change->month, 1);
+    days_into_month = (change->day - jobq__weekday(month_start) + 7) % 7 + 7 * (change->week - 1);
     /* Week 5 means the last such weekday, which is the fourth if the month has no fifth. */
-    first = jobq__date_to_days(year, change->month, 1);
-    day = (change->day - jobq__weekday(first) + 7) % 7 + 7 * (change->week - 1);
-    return first + (day < jobq__month_length(year, change->month) ? day : day - 7);
+    if (days_into_month >= jobq__month_length(year, change->month))
+        days_into_month -= 7;
+    return month_start + days_into_month;
 }
 
 /* Shortens the period around `at` to account for one change from `old_offset` to `new_offset`. */

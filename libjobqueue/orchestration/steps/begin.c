@@ -15,7 +15,8 @@
 #include "orchestration/steps/write.h"
 #include "util/error.h"
 
-/* Steps are ordered across runs by their position: fence * this + the step's number in its run. */
+/* A step's position orders it among the steps of all runs: first by its run, and then by
+ * step->handle, its index within that run. */
 enum { POSITIONS_PER_RUN = 1 << 20 };
 
 /* Sets step->record from the cache, or to a new RUNNING record. Returns 0 or an error code. */
@@ -62,8 +63,19 @@ static int register_undo(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
-/* Called when the handler reaches a step. step_out->state tells the caller to run the step
- * (RUNNING), run its undo (UNDO), end the run (SUSPENDED), or else replay the stored outcome. */
+/* Returns 1 if the step's undo must run now, 0 if not, or an error code. It must if the step has
+ * failed and the handler caught that failure in an earlier run. Until then, failed_in_fence is the
+ * number of the run that failed. */
+static int must_undo_caught_failure(jobq_job *job, const jobq__begun_step *step)
+{
+    if (!step->has_undo || step->record.failed_in_fence != 0)
+        return 0;
+    return jobq__steps_needs_undo(job, step);
+}
+
+/* Called when the handler reaches a step. *begun_out is the library's own state of the step, and
+ * *step_out its public description. step_out->state tells the caller to run the step (RUNNING), run
+ * its undo (UNDO), end the run (SUSPENDED), or else replay the stored outcome. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out)
 {
@@ -73,6 +85,8 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
     if (!step)
         return jobq__error_nomem();
     rc = load_or_init_record(job, step, kind);
+    /* A handler that goes on to a new step has caught the failures of earlier ones. Those steps
+     * must not run again, or a later run could take another path. */
     if (rc == 0 && !step->is_stored)
         rc = jobq__steps_finalize_failures(job);
     if (rc < 0)
@@ -84,10 +98,7 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
     if (rc < 0)
         return rc;
 
-    /* A failed step is undone here only if the handler has caught its failure in an earlier run,
-     * which has set failed_in_fence to 0. */
-    must_undo =
-        has_undo && step->record.failed_in_fence == 0 ? jobq__steps_needs_undo(job, step) : 0;
+    must_undo = must_undo_caught_failure(job, step);
     if (must_undo < 0)
         return must_undo;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
@@ -115,6 +126,7 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
     const jobq_counters *counters = &job->steps->initial_counters;
     const bool was_cut_short = counters->stalls > 0 || counters->crashes > 0;
 
+    /* is_started means that the function's start was stored, but not its end. */
     if (step->is_stored)
         return step->record.is_started && (was_cut_short || counters->failures > 0);
     return was_cut_short && !job->steps->has_ended_step;
@@ -127,8 +139,8 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out)
 {
     jobq__begun_step *step = *begun_out = jobq__steps_add(job, name);
-    jobq__step_record earlier;
-    jobq_slice discarded;
+    jobq__step_record copy;
+    jobq_slice stored_copy;
     int rc;
 
     if (!step)
@@ -139,10 +151,10 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
 
     /* A manual retry may have discarded the step's outcome and kept a copy (discard.c). The handler
      * needs that outcome to get past this step to the undos of later ones. */
-    discarded = jobq__steps_get_related(job, JOBQ__KEY_DISCARDED, step);
-    if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
-        jobq__step_prefers_copy(&earlier, &step->record)) {
-        step->record = earlier;
+    stored_copy = jobq__steps_get_related(job, JOBQ__KEY_DISCARDED, step);
+    if (stored_copy.p && jobq__step_record_decode(stored_copy, &copy) && copy.kind == kind &&
+        jobq__step_prefers_copy(&copy, &step->record)) {
+        step->record = copy;
         step->is_stored = true;
     }
     return 0;

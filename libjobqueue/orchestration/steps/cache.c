@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * A running job's in-memory copy of its attachments, the key-value pairs in which the store keeps
- * the outcomes of the job's steps and the signals sent to it. The cache also adds up their sizes,
- * and counts how often the handler has used each name of a step or signal.
+ * the outcomes of the job's steps (named parts of its handler) and the signals sent to it. The
+ * cache saves a read for each step, and adds up the sizes, because a job may store only so much.
  *
- * It is a hash table with linear probing, at most half full. Its arena returns zeroed memory, and
- * is freed with the job.
+ * All memory comes zeroed from cache->arena, and is freed only with the job.
  */
 #include "orchestration/steps/cache.h"
 
@@ -15,15 +14,72 @@
 #include "driver/driver.h"
 #include "util/hash.h"
 
-enum { FIRST_CAPACITY = 16 };
+/* ---- a hash table with linear probing, about half full at most ------------------------------- */
 
-/* An entry is either an attachment or the counters of a name. */
+enum { FIRST_CAPACITY = 17 };
+
 typedef struct jobq__step_cache_entry {
     jobq_slice key;
-    jobq_slice value;
+
+    /* In the table cache->attachments: */
+    jobq_slice value;   /* a NULL slice if the attachment was deleted */
     size_t stored_size; /* differs from value.n after jobq__step_cache_put_size */
+
+    /* In the table cache->names: */
     jobq__name_counters counters;
 } cache_entry;
+
+static cache_entry **find_slot(cache_entry **slots, size_t capacity, jobq_slice key)
+{
+    size_t i = jobq__hash32(key.p, key.n) % capacity;
+
+    while (slots[i] && !jobq__slice_equal(slots[i]->key, key))
+        i = (i + 1) % capacity;
+    return &slots[i];
+}
+
+static cache_entry *find_entry(const jobq__step_table *table, jobq_slice key)
+{
+    return table->slots ? *find_slot(table->slots, table->capacity, key) : NULL;
+}
+
+static bool grow_table(jobq__arena *arena, jobq__step_table *table)
+{
+    const size_t capacity = table->capacity * 2 + FIRST_CAPACITY;
+    cache_entry **slots = jobq__arena_alloc(arena, capacity * sizeof(cache_entry *));
+
+    if (!slots)
+        return false;
+    for (size_t i = 0; i < table->capacity; i++)
+        if (table->slots[i])
+            *find_slot(slots, capacity, table->slots[i]->key) = table->slots[i];
+    table->slots = slots;
+    table->capacity = capacity;
+    return true;
+}
+
+/* Returns NULL if out of memory. */
+static cache_entry *find_or_add_entry(jobq__arena *arena, jobq__step_table *table, jobq_slice key)
+{
+    cache_entry *item = find_entry(table, key);
+
+    if (item)
+        return item;
+    if (table->count * 2 >= table->capacity && !grow_table(arena, table))
+        return NULL;
+
+    item = jobq__arena_alloc(arena, sizeof(*item));
+    if (!item)
+        return NULL;
+    item->key = jobq__arena_slice(arena, key.p, key.n);
+    if (!item->key.p)
+        return NULL;
+    table->count++;
+    *find_slot(table->slots, table->capacity, key) = item;
+    return item;
+}
+
+/* ---- attachments ----------------------------------------------------------------------------- */
 
 /* Returns what kind of attachment the key names (JOBQ__KEY_*). */
 static char type_of_key(jobq_slice key)
@@ -31,90 +87,42 @@ static char type_of_key(jobq_slice key)
     return *(const char *)key.p;
 }
 
-static cache_entry **find_slot(cache_entry **table, size_t capacity, jobq_slice key)
-{
-    size_t i = jobq__hash32(key.p, key.n) % capacity;
-
-    while (table[i] && !jobq__slice_equal(table[i]->key, key))
-        i = (i + 1) % capacity;
-    return &table[i];
-}
-
-static cache_entry *find_entry(const jobq__step_cache *cache, jobq_slice key)
-{
-    return cache->table ? *find_slot(cache->table, cache->table_capacity, key) : NULL;
-}
-
-static bool grow_table(jobq__step_cache *cache)
-{
-    const size_t capacity = cache->table_capacity * 2 + FIRST_CAPACITY + 1;
-    cache_entry **table = jobq__arena_alloc(cache->arena, capacity * sizeof(cache_entry *));
-
-    if (!table)
-        return false;
-    for (size_t i = 0; i < cache->table_capacity; i++)
-        if (cache->table[i])
-            *find_slot(table, capacity, cache->table[i]->key) = cache->table[i];
-    cache->table = table;
-    cache->table_capacity = capacity;
-    return true;
-}
-
-/* Returns NULL if out of memory. */
-static cache_entry *find_or_add_entry(jobq__step_cache *cache, jobq_slice key)
-{
-    cache_entry *item = find_entry(cache, key);
-
-    if (item)
-        return item;
-    if (cache->entry_count * 2 >= cache->table_capacity && !grow_table(cache))
-        return NULL;
-
-    item = jobq__arena_alloc(cache->arena, sizeof(*item));
-    if (!item)
-        return NULL;
-    item->key = jobq__arena_slice(cache->arena, key.p, key.n);
-    if (!item->key.p)
-        return NULL;
-    cache->entry_count++;
-    *find_slot(cache->table, cache->table_capacity, key) = item;
-    return item;
-}
-
 bool jobq__step_cache_has(const jobq__step_cache *cache, jobq_slice key)
 {
-    return find_entry(cache, key) != NULL;
+    return find_entry(&cache->attachments, key) != NULL;
 }
 
 jobq_slice jobq__step_cache_get(const jobq__step_cache *cache, jobq_slice key)
 {
-    const cache_entry *item = find_entry(cache, key);
+    const cache_entry *item = find_entry(&cache->attachments, key);
 
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
 jobq_kv *jobq__step_cache_list(const jobq__step_cache *cache, size_t *count_out)
 {
-    jobq_kv *items = jobq__arena_alloc(cache->arena, (cache->entry_count + 1) * sizeof(*items));
+    const jobq__step_table *table = &cache->attachments;
+    jobq_kv *items = jobq__arena_alloc(cache->arena, table->count * sizeof(*items));
     size_t count = 0;
 
-    for (size_t i = 0; items && i < cache->table_capacity; i++)
-        if (cache->table[i] && cache->table[i]->value.p)
-            items[count++] = (jobq_kv){cache->table[i]->key, cache->table[i]->value};
+    for (size_t i = 0; items && i < table->capacity; i++)
+        if (table->slots[i] && table->slots[i]->value.p)
+            items[count++] = (jobq_kv){table->slots[i]->key, table->slots[i]->value};
     if (count > 0)
         qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
     *count_out = count;
     return items;
 }
 
-/* Returns how many bytes an attachment now contributes to cache->stored_bytes. */
+/* Returns how many bytes an attachment now contributes to cache->stored_bytes. Signals contribute
+ * none, because they have a separate limit. */
 size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice key)
 {
     const cache_entry *item;
 
     if (!key.p || type_of_key(key) == JOBQ__KEY_SIGNAL)
         return 0;
-    item = find_entry(cache, key);
+    item = find_entry(&cache->attachments, key);
     return item ? item->stored_size : 0;
 }
 
@@ -123,7 +131,7 @@ static void set_stored_size(jobq__step_cache *cache, cache_entry *item, size_t s
 {
     const char key_type = type_of_key(item->key);
 
-    if (key_type == JOBQ__KEY_STEP && item->stored_size == 0)
+    if (key_type == JOBQ__KEY_STEP && item->stored_size == 0) /* a new step */
         cache->stored_steps++;
     if (key_type != JOBQ__KEY_SIGNAL)
         cache->stored_bytes = cache->stored_bytes - item->stored_size + size;
@@ -132,7 +140,7 @@ static void set_stored_size(jobq__step_cache *cache, cache_entry *item, size_t s
 
 const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachment)
 {
-    cache_entry *item = find_or_add_entry(cache, attachment.key);
+    cache_entry *item = find_or_add_entry(cache->arena, &cache->attachments, attachment.key);
     jobq_slice value = attachment.value;
 
     if (!item)
@@ -147,35 +155,35 @@ const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachme
     return &item->value;
 }
 
+/* Counts a value without keeping it. A running step may save its progress millions of times, and
+ * never reads it back. Each copy would stay in the arena until the run ends. */
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size)
 {
-    cache_entry *item = find_or_add_entry(cache, key);
+    cache_entry *item = find_or_add_entry(cache->arena, &cache->attachments, key);
 
     if (item)
         set_stored_size(cache, item, size);
     return item != NULL;
 }
 
-/* Returns the cache key of a name's counters. Including the NUL makes it differ from the key of
- * every attachment. */
-static jobq_slice key_of_name(const char *name)
-{
-    return jobq__slice(name, strlen(name) + 1);
-}
+/* ---- counting the uses of a name ------------------------------------------------------------- */
+
+/* A name can repeat. A loop that runs the step "send" three times stores its outcomes under
+ * ("send", 0), ("send", 1) and ("send", 2). These counters supply the next number. */
 
 jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const char *name)
 {
-    cache_entry *item = find_or_add_entry(cache, key_of_name(name));
+    cache_entry *item = find_or_add_entry(cache->arena, &cache->names, jobq__slice_text(name));
 
     if (!item)
         return NULL;
-    item->counters.name = item->key.p;
+    item->counters.name = item->key.p; /* the arena's copy ends in a NUL */
     return &item->counters;
 }
 
 int64_t jobq__step_cache_occurrences(const jobq__step_cache *cache, const char *name)
 {
-    const cache_entry *item = find_entry(cache, key_of_name(name));
+    const cache_entry *item = find_entry(&cache->names, jobq__slice_text(name));
 
     return item ? item->counters.occurrences : 0;
 }

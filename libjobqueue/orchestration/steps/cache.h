@@ -8,14 +8,22 @@
 
 #include "orchestration/steps/record.h"
 
+/* A hash table, private to cache.c. */
+typedef struct {
+    struct jobq__step_cache_entry **slots;
+    size_t capacity, count;
+} jobq__step_table;
+
 /* Initialize it with only `arena`, which owns all of its memory. */
 typedef struct {
     jobq__arena *arena;
-    struct jobq__step_cache_entry **table;
-    size_t table_capacity, entry_count;
-    size_t stored_steps, stored_bytes; /* totals for the job's size limits; signals do not count */
+    jobq__step_table attachments;
+    jobq__step_table names; /* the jobq__name_counters of each name */
+    /* Totals for the job's size limits. Signals do not count, because they have their own limit. */
+    size_t stored_steps, stored_bytes;
 } jobq__step_cache;
 
+/* Whether the key was ever put, even if only as a deletion or with its size. */
 bool jobq__step_cache_has(const jobq__step_cache *cache, jobq_slice key);
 /* Returns the attachment's value, or a NULL slice. */
 jobq_slice jobq__step_cache_get(const jobq__step_cache *cache, jobq_slice key);
@@ -24,9 +32,11 @@ jobq_kv *jobq__step_cache_list(const jobq__step_cache *cache, size_t *count_out)
 /* Returns how many bytes an attachment contributes to stored_bytes. The key may be NULL. */
 size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice key);
 
-/* Caches an attachment. Returns the copy of its value, or NULL if out of memory. */
+/* Caches an attachment, or its deletion if the value is a NULL slice. Returns the copy of the
+ * value, or NULL if out of memory. */
 const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachment);
-/* Only updates the totals, for a value that will not be read. Returns false if out of memory. */
+/* Only updates the totals, for a value that this run will not read back, such as the progress of a
+ * running step. Returns false if out of memory. */
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size);
 
 /* Names can repeat, as when a loop runs the step "send" three times. The cache counts their uses,

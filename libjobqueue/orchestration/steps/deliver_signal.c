@@ -20,11 +20,15 @@
 #include "orchestration/steps/record.h"
 #include "util/error.h"
 
+#define ANY_NAME "*" /* the name in every arrival key */
+
 static int fail_not_found(const char *id, const char *cause)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id, strlen(id), "job \"%.200s\" %s", id, cause);
 }
 
+/* Finds the job in any queue, and reads its attachments into *out. `batch` owns the memory, and
+ * batch->first is the job. */
 int jobq__read_job_with_attachments(jobq__store *store, const char *id, jobq_batch *batch,
                                     jobq_attachments *out)
 {
@@ -50,8 +54,8 @@ int jobq__read_job_with_attachments(jobq__store *store, const char *id, jobq_bat
 /* Finds the number for the next signal of this name, which has `size` bytes. Returns 0, or
  * JOBQ_ELIMIT if the signals that the handler has not consumed yet would be too many or too
  * large. */
-static int choose_signal_number(const jobq_attachments *stored, const char *name, size_t size,
-                                int64_t *number_out)
+static int next_number_within_limits(const jobq_attachments *stored, const char *name, size_t size,
+                                     int64_t *number_out)
 {
     size_t unused = 0, bytes = size;
 
@@ -62,7 +66,8 @@ static int choose_signal_number(const jobq_attachments *stored, const char *name
 
         if (jobq__step_key_parse(stored->items[i].key, &item_name, &number) != JOBQ__KEY_SIGNAL)
             continue;
-        *number_out += strcmp(item_name, name) == 0;
+        if (strcmp(item_name, name) == 0)
+            (*number_out)++;
         if (!jobq__signal_is_used(stored->items[i].value)) {
             unused++;
             bytes += stored->items[i].value.n;
@@ -86,50 +91,55 @@ static bool has_attachment(const jobq_attachments *stored, jobq_slice key)
     return false;
 }
 
-/* Writes the signal's keys, numbered according to the attachments in `job`. A `token` of 0 means
- * none. Returns 0 or an error code. JOBQ_EEXISTS, which has no error message, means that a
+/* Writes the signal's keys, numbered according to `stored`, the job's attachments. A `token` of 0
+ * means none. Returns 0 or an error code. JOBQ_EEXISTS, which has no error message, means that a
  * concurrent sender has taken a number, and that the caller must read the job again. */
-static int try_delivery(jobq__store *store, const jobq_attachments *job, const char *name,
+static int try_delivery(jobq__store *store, const jobq_attachments *stored, const char *name,
                         jobq_step_value value, int64_t token, bool no_wait)
 {
+    const int64_t arrival_number = jobq__signal_count(stored->items, stored->item_count);
+    /* A signal is stored in the same format as the result of a step (record.h). */
     const jobq__step_record record = {.kind = JOBQ_STEP_KIND_SIGNAL,
                                       .state = JOBQ_STEP_DONE,
-                                      .position = jobq__signal_count(job->items, job->item_count),
-                                      .started_at_ms = job->now_ms,
+                                      .position = arrival_number,
+                                      .started_at_ms = stored->now_ms,
                                       .value = value};
     /* Only the existence of the last two keys matters. TOKEN is last so that it can be left out. */
     enum { SIGNAL, ARRIVAL, TOKEN, WRITE_COUNT };
-    jobq__step_key key, arrival_key, token_key;
+    jobq__step_key signal_key, arrival_key, token_key;
     jobq_kv writes[WRITE_COUNT] = {
-        [ARRIVAL] = {jobq__step_key_make(&arrival_key, JOBQ__KEY_ARRIVAL, "*", record.position),
+        [ARRIVAL] = {jobq__step_key_make(&arrival_key, JOBQ__KEY_ARRIVAL, ANY_NAME, arrival_number),
                      jobq__slice_text("1")},
         [TOKEN] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token),
                    jobq__slice("", 0)}};
-    jobq_attachments call = {.queue = job->queue,
-                             .id = job->id,
+    jobq_attachments call = {.queue = stored->queue,
+                             .id = stored->id,
                              .writes = writes,
                              .write_count = token ? WRITE_COUNT : WRITE_COUNT - 1,
                              .only_new = true,
                              .no_wait = no_wait,
-                             .out = job->out};
+                             .out = stored->out};
     jobq__buf encoded = {0};
     int64_t number = 0;
     int rc;
 
-    if (token && has_attachment(job, writes[TOKEN].key)) /* an earlier call has delivered it */
+    if (token && has_attachment(stored, writes[TOKEN].key)) /* an earlier call has delivered it */
         return 0;
     jobq__step_record_encode(&encoded, &record);
-    rc = encoded.failed ? jobq__error_nomem() : choose_signal_number(job, name, encoded.n, &number);
-    writes[SIGNAL] = (jobq_kv){jobq__step_key_make(&key, JOBQ__KEY_SIGNAL, name, number),
+    rc = encoded.failed ? jobq__error_nomem()
+                        : next_number_within_limits(stored, name, encoded.n, &number);
+    writes[SIGNAL] = (jobq_kv){jobq__step_key_make(&signal_key, JOBQ__KEY_SIGNAL, name, number),
                                jobq__slice(encoded.p, encoded.n)};
     if (rc >= 0)
         rc = jobq__store_attachments(store, &call);
     jobq__buf_free(&encoded);
     if (rc == 0 && call.result == JOBQ_ENOTFOUND)
-        return fail_not_found(job->id.p, "is done or was deleted");
+        return fail_not_found(stored->id.p, "is done or was deleted");
     return rc < 0 ? rc : call.result;
 }
 
+/* Returns 0, an error code, or JOBQ_SIGNAL_JOB_ENDED if the signal was stored for a job that has
+ * already ended. With `no_wait`, it fails instead of waiting for a locked job. */
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
                          jobq_step_value value, int64_t token, bool no_wait)
 {
@@ -137,11 +147,11 @@ int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
 
     do {
         jobq_batch batch = {0};
-        jobq_attachments job;
+        jobq_attachments stored;
 
-        rc = jobq__read_job_with_attachments(store, id, &batch, &job);
+        rc = jobq__read_job_with_attachments(store, id, &batch, &stored);
         if (rc >= 0)
-            rc = try_delivery(store, &job, name, value, token, no_wait);
+            rc = try_delivery(store, &stored, name, value, token, no_wait);
         if (rc == 0 && (batch.first->state == JOBQ_DEAD || batch.first->state == JOBQ_DONE))
             rc = JOBQ_SIGNAL_JOB_ENDED;
         jobq__batch_free(&batch);

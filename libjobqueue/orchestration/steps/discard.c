@@ -18,7 +18,8 @@
  *     GENERATION  a number that is hashed into its idempotency key
  *     DISCARDED   a copy of a discarded record; see back_up_record
  *
- * A "fence" is the serial number of a run of the job.
+ * A "fence" is the serial number of a run of the job. An "occurrence" tells apart steps of one
+ * name: a loop that runs "charge" twice has the occurrences 0 and 1.
  *
  * Rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
@@ -29,84 +30,88 @@
 /* ---- reading and writing attachments --------------------------------------------------------- */
 
 typedef struct {
+    /* Input: */
     const jobq_kv *attachments; /* all that the job has now */
     size_t attachment_count;
     const jobq__undos *undos; /* how many undos are pending and done */
-    jobq__arena *arena;
-    jobq__attachment_writes *out;
-    bool is_out_of_memory;
-} write_list;
 
-static write_list new_write_list(const jobq__undos *undos, jobq__arena *arena,
-                                 jobq__attachment_writes *out)
+    /* Output: */
+    jobq__attachment_writes *out;
+    jobq__arena *arena; /* owns the writes */
+    bool is_out_of_memory;
+} discard_plan;
+
+static discard_plan new_plan(const jobq__undos *undos, jobq__arena *arena,
+                             jobq__attachment_writes *out)
 {
-    return (write_list){.attachments = undos->items,
-                        .attachment_count = undos->item_count,
-                        .undos = undos,
-                        .arena = arena,
-                        .out = out};
+    return (discard_plan){.attachments = undos->items,
+                          .attachment_count = undos->item_count,
+                          .undos = undos,
+                          .arena = arena,
+                          .out = out};
 }
 
 /* Makes room for all writes: at most two per attachment, and the deletion of the undo request.
  * Returns false if out of memory. */
-static bool allocate_writes(write_list *list)
+static bool allocate_writes(discard_plan *plan)
 {
-    const size_t size = (2 * list->attachment_count + 1) * sizeof(jobq_kv);
+    const size_t size = (2 * plan->attachment_count + 1) * sizeof(jobq_kv);
 
-    *list->out = (jobq__attachment_writes){jobq__arena_alloc(list->arena, size), 0};
-    return list->out->items != NULL;
+    *plan->out = (jobq__attachment_writes){jobq__arena_alloc(plan->arena, size), 0};
+    return plan->out->items != NULL;
 }
 
-static void add_deletion(const write_list *list, jobq_slice key)
+static void add_deletion(const discard_plan *plan, jobq_slice key)
 {
-    list->out->items[list->out->count++] = (jobq_kv){.key = key};
+    plan->out->items[plan->out->count++] = (jobq_kv){.key = key};
 }
 
 /* Adds a write of the step's attachment with this key type, and frees `value`. */
-static void add_write(write_list *list, char key_type, const char *step_name, int64_t occurrence,
+static void add_write(discard_plan *plan, char key_type, const char *step_name, int64_t occurrence,
                       jobq__buf *value)
 {
-    jobq_kv *write = &list->out->items[list->out->count++];
+    jobq_kv *write = &plan->out->items[plan->out->count++];
     jobq__step_key key;
 
     jobq__step_key_make(&key, key_type, step_name, occurrence);
-    write->key = jobq__arena_slice(list->arena, key.bytes, key.n);
-    write->value = jobq__arena_slice(list->arena, value->p, value->n);
-    list->is_out_of_memory |= value->failed || !write->key.p || !write->value.p;
+    write->key = jobq__arena_slice(plan->arena, key.bytes, key.n);
+    write->value = jobq__arena_slice(plan->arena, value->p, value->n);
+    plan->is_out_of_memory |= value->failed || !write->key.p || !write->value.p;
     jobq__buf_free(value);
 }
 
-static void add_record_write(write_list *list, char key_type, const jobq__stored_step *step)
+static void add_record_write(discard_plan *plan, char key_type, const jobq__stored_step *step)
 {
     jobq__buf encoded = {0};
 
     jobq__step_record_encode(&encoded, &step->record);
-    add_write(list, key_type, step->name, step->occurrence, &encoded);
+    add_write(plan, key_type, step->name, step->occurrence, &encoded);
 }
 
 /* Gives an undone step a new idempotency key: its generation becomes the number of the run that
  * undid it. Also deletes the record of the undo, so that the step can be undone again. */
-static void renew_key_and_delete_undo(write_list *list, const char *step_name, int64_t occurrence,
-                                      int64_t undone_in_fence)
+static void start_new_generation(discard_plan *plan, const char *step_name, int64_t occurrence,
+                                 int64_t undone_in_fence)
 {
     jobq__buf generation = {0};
     jobq__step_key key;
-    jobq_slice copy;
+    jobq_slice undo_key;
 
     jobq__encode_int(&generation, undone_in_fence);
-    add_write(list, JOBQ__KEY_GENERATION, step_name, occurrence, &generation);
+    add_write(plan, JOBQ__KEY_GENERATION, step_name, occurrence, &generation);
+
     jobq__step_key_make(&key, JOBQ__KEY_UNDO, step_name, occurrence);
-    copy = jobq__arena_slice(list->arena, key.bytes, key.n);
-    list->is_out_of_memory |= !copy.p;
-    add_deletion(list, copy);
+    undo_key = jobq__arena_slice(plan->arena, key.bytes, key.n);
+    plan->is_out_of_memory |= !undo_key.p;
+    add_deletion(plan, undo_key);
 }
 
 /* Reads the step's undo or its discarded copy, depending on `key_type`. Returns false if that is
  * missing or unreadable. */
-static bool read_related_record(const write_list *list, char key_type,
+static bool read_related_record(const discard_plan *plan, char key_type,
                                 const jobq__stored_step *step, jobq__step_record *out)
 {
-    const jobq_slice stored = jobq__step_attachment_find(list->attachments, list->attachment_count,
+    const jobq_slice stored = jobq__step_attachment_find(plan->attachments, plan->attachment_count,
                                                          key_type, step->name, step->occurrence);
 
     return stored.p && jobq__step_record_decode(stored, out);
@@ -141,9 +146,9 @@ static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
 /* ---- after the job was undone ---------------------------------------------------------------- */
 
 /* Deletes the record of a step of an undone job, except in two cases in which its work remains. */
-static void discard_unless_in_effect(write_list *list, jobq__stored_step step)
+static void discard_unless_in_effect(discard_plan *plan, jobq__stored_step step)
 {
-    const jobq__undos *undos = list->undos;
+    const jobq__undos *undos = plan->undos;
     jobq__step_record undo;
 
     /* A handler can "commit", which makes its earlier steps final, so they were not undone.
@@ -153,53 +158,54 @@ static void discard_unless_in_effect(write_list *list, jobq__stored_step step)
 
     /* Without an undo, the work of child jobs is still in effect, and new children would do it a
      * second time. The record, which links to the existing children, is therefore kept. */
-    if (has_child_jobs(&step) && !read_related_record(list, JOBQ__KEY_UNDO, &step, &undo)) {
+    if (has_child_jobs(&step) && !read_related_record(plan, JOBQ__KEY_UNDO, &step, &undo)) {
         if (jobq__step_has_failed(&step.record)) {
             mark_failure_for_retry(&step.record, undos->last_fence);
-            add_record_write(list, JOBQ__KEY_STEP, &step);
+            add_record_write(plan, JOBQ__KEY_STEP, &step);
         }
         return;
     }
-    add_deletion(list, step.key);
+    add_deletion(plan, step.key);
 }
 
-static void discard_steps_not_in_effect(write_list *list)
+static void discard_steps_not_in_effect(discard_plan *plan)
 {
-    for (size_t i = 0; i < list->attachment_count; i++) {
-        const jobq_kv item = list->attachments[i];
+    for (size_t i = 0; i < plan->attachment_count; i++) {
+        const jobq_kv item = plan->attachments[i];
         jobq__stored_step step;
 
         if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
-            discard_unless_in_effect(list, step);
+            discard_unless_in_effect(plan, step);
         else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED)
-            add_deletion(list, item.key); /* an unreadable record, or an obsolete copy */
+            add_deletion(plan, item.key); /* an unreadable record, or an obsolete copy */
     }
 }
 
-static void renew_keys_of_undone_steps(write_list *list)
+static void start_new_generations(discard_plan *plan)
 {
     jobq__stored_step undo; /* has the name and occurrence of the step that it reverses */
 
-    for (size_t i = 0; i < list->attachment_count; i++)
-        if (jobq__stored_step_read(list->attachments[i], JOBQ__KEY_UNDO, &undo) &&
+    for (size_t i = 0; i < plan->attachment_count; i++)
+        if (jobq__stored_step_read(plan->attachments[i], JOBQ__KEY_UNDO, &undo) &&
             undo.record.state == JOBQ_STEP_DONE)
-            renew_key_and_delete_undo(list, undo.name, undo.occurrence, undo.record.done_in_fence);
+            start_new_generation(plan, undo.name, undo.occurrence, undo.record.done_in_fence);
 }
 
+/* `undos` holds both a summary of the job's undos and all of its attachments. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out)
 {
-    write_list list = new_write_list(undos, arena, out);
+    discard_plan plan = new_plan(undos, arena, out);
 
-    if (!allocate_writes(&list))
+    if (!allocate_writes(&plan))
         return jobq__error_nomem();
     /* If no undo has run, all steps still have their effects, and are kept. */
     if (undos->done > 0)
-        discard_steps_not_in_effect(&list);
-    renew_keys_of_undone_steps(&list);
+        discard_steps_not_in_effect(&plan);
+    start_new_generations(&plan);
     /* This attachment holds the decision to undo the job, which no longer applies. */
-    add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
-    return list.is_out_of_memory ? jobq__error_nomem() : 0;
+    add_deletion(&plan, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
+    return plan.is_out_of_memory ? jobq__error_nomem() : 0;
 }
 
 /* ---- retries from a step or from the beginning ----------------------------------------------- */
@@ -218,73 +224,73 @@ static bool must_repeat(const jobq__step_record *step, const jobq__step_record *
 }
 
 /* Whether the step was undone because the handler caught its failure and continued. */
-static bool was_caught_and_undone(const write_list *list, const jobq__stored_step *step,
+static bool was_caught_and_undone(const discard_plan *plan, const jobq__stored_step *step,
                                   jobq__step_record *undo_out)
 {
-    return read_related_record(list, JOBQ__KEY_UNDO, step, undo_out) &&
+    return read_related_record(plan, JOBQ__KEY_UNDO, step, undo_out) &&
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
 /* Keeps a copy of a record that pending undos may need. Suppose that "reserve" and then "charge"
  * have succeeded, and that "reserve" fails when it is repeated. The charge must now be refunded,
  * but the handler only gets to that code by replaying the old, successful outcome of "reserve". */
-static void back_up_record(write_list *list, const jobq__stored_step *step)
+static void back_up_record(discard_plan *plan, const jobq__stored_step *step)
 {
     jobq__step_record earlier_copy;
 
     /* A second retry must not overwrite that success with the failure. */
-    if (read_related_record(list, JOBQ__KEY_DISCARDED, step, &earlier_copy) &&
+    if (read_related_record(plan, JOBQ__KEY_DISCARDED, step, &earlier_copy) &&
         jobq__step_prefers_copy(&earlier_copy, &step->record))
         return;
-    add_record_write(list, JOBQ__KEY_DISCARDED, step);
+    add_record_write(plan, JOBQ__KEY_DISCARDED, step);
 }
 
-static bool has_children_to_undo(const write_list *list, const jobq__stored_step *step)
+static bool has_children_to_undo(const discard_plan *plan, const jobq__stored_step *step)
 {
     jobq__step_record undo;
 
-    return has_child_jobs(step) && read_related_record(list, JOBQ__KEY_UNDO, step, &undo) &&
+    return has_child_jobs(step) && read_related_record(plan, JOBQ__KEY_UNDO, step, &undo) &&
            undo.state != JOBQ_STEP_DONE;
 }
 
 /* Adds the writes that make a step start afresh. */
-static void reset_step(write_list *list, const jobq__stored_step *step)
+static void reset_step(discard_plan *plan, const jobq__stored_step *step)
 {
     jobq__step_record undo;
 
-    if (was_caught_and_undone(list, step, &undo))
-        renew_key_and_delete_undo(list, step->name, step->occurrence, undo.done_in_fence);
-    if (list->undos->pending > 0)
-        back_up_record(list, step);
-    add_deletion(list, step->key);
+    if (was_caught_and_undone(plan, step, &undo))
+        start_new_generation(plan, step->name, step->occurrence, undo.done_in_fence);
+    if (plan->undos->pending > 0)
+        back_up_record(plan, step);
+    add_deletion(plan, step->key);
 }
 
 /* Resets a step if that is allowed. Returns 0 or JOBQ_EINVAL. */
-static int discard_step(write_list *list, const jobq__stored_step *step)
+static int discard_step(discard_plan *plan, const jobq__stored_step *step)
 {
     if (step->record.kind == JOBQ_STEP_KIND_COMMIT)
         return 0; /* the handler's commit is final */
-    if (has_children_to_undo(list, step))
+    if (has_children_to_undo(plan, step))
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
-    reset_step(list, step);
+    reset_step(plan, step);
     return 0;
 }
 
 /* Makes the step at which the retry starts run again. A sleep, or a step that has succeeded or was
  * undone, starts afresh. Any other step keeps its record, so that it continues with its saved
  * progress or its existing child jobs. */
-static int prepare_starting_step(write_list *list, jobq__stored_step step, int64_t fence)
+static int prepare_starting_step(discard_plan *plan, jobq__stored_step step, int64_t fence)
 {
     jobq__step_record undo;
 
     if (step.record.state == JOBQ_STEP_DONE || step.record.kind == JOBQ_STEP_KIND_SLEEP ||
-        was_caught_and_undone(list, &step, &undo))
-        return discard_step(list, &step);
+        was_caught_and_undone(plan, &step, &undo))
+        return discard_step(plan, &step);
     if (jobq__step_has_failed(&step.record))
         mark_failure_for_retry(&step.record, fence);
-    add_record_write(list, JOBQ__KEY_STEP, &step);
+    add_record_write(plan, JOBQ__KEY_STEP, &step);
     return 0;
 }
 
@@ -293,28 +299,28 @@ static bool belongs_to_undos(jobq_kv item)
     const char key_type = key_type_of(item);
 
     return key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION ||
-           key_type == JOBQ__KEY_DISCARDED || key_type == *JOBQ__UNDO_REQUEST_KEY;
+           key_type == JOBQ__KEY_DISCARDED || key_type == JOBQ__UNDO_REQUEST_KEY[0];
 }
 
 /* Discards all steps, and other attachments such as signals. The data of undos is kept, because the
  * earlier runs' effects may still have to be undone. */
-static int retry_from_beginning(write_list *list)
+static int retry_from_beginning(discard_plan *plan)
 {
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < list->attachment_count; i++) {
-        const jobq_kv item = list->attachments[i];
+    for (size_t i = 0; rc == 0 && i < plan->attachment_count; i++) {
+        const jobq_kv item = plan->attachments[i];
         jobq__stored_step step;
 
         if (jobq__stored_step_read(item, JOBQ__KEY_STEP, &step))
-            rc = discard_step(list, &step);
+            rc = discard_step(plan, &step);
         else if (!belongs_to_undos(item))
-            add_deletion(list, item.key);
+            add_deletion(plan, item.key);
     }
     return rc;
 }
 
-static int retry_from_step(write_list *list, const jobq__stored_step *from, int64_t fence)
+static int retry_from_step(discard_plan *plan, const jobq__stored_step *from, int64_t fence)
 {
     jobq__stored_step step;
     int rc = 0;
@@ -324,23 +330,23 @@ static int retry_from_step(write_list *list, const jobq__stored_step *from, int6
     if (has_uncaught_failure(&from->record))
         return 0;
 
-    for (size_t i = 0; rc == 0 && i < list->attachment_count; i++)
-        if (jobq__stored_step_read(list->attachments[i], JOBQ__KEY_STEP, &step) &&
+    for (size_t i = 0; rc == 0 && i < plan->attachment_count; i++)
+        if (jobq__stored_step_read(plan->attachments[i], JOBQ__KEY_STEP, &step) &&
             must_repeat(&step.record, &from->record))
-            rc = discard_step(list, &step);
+            rc = discard_step(plan, &step);
     /* `from` is changed last. If the writes are interrupted, a repeated retry can still find it. */
-    return rc ? rc : prepare_starting_step(list, *from, fence);
+    return rc ? rc : prepare_starting_step(plan, *from, fence);
 }
 
 /* `from` is NULL for a retry from the beginning. `fence` is that of the job's last run. */
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {
-    write_list list = new_write_list(undos, arena, out);
+    discard_plan plan = new_plan(undos, arena, out);
     int rc;
 
-    if (!allocate_writes(&list))
+    if (!allocate_writes(&plan))
         return jobq__error_nomem();
-    rc = from ? retry_from_step(&list, from, fence) : retry_from_beginning(&list);
-    return list.is_out_of_memory ? jobq__error_nomem() : rc;
+    rc = from ? retry_from_step(&plan, from, fence) : retry_from_beginning(&plan);
+    return plan.is_out_of_memory ? jobq__error_nomem() : rc;
 }

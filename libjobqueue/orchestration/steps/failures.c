@@ -39,6 +39,7 @@ int jobq__steps_needs_undo(jobq_job *job, const jobq__begun_step *step)
  * and the next one runs the undo when the handler reaches the step. */
 static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
 {
+    /* Unlike a new outcome, this write must not give the job all of its tries again. */
     jobq__step_write write = {.record = &step->record, .makes_no_progress = true};
     int rc, must_undo;
 
@@ -59,17 +60,19 @@ static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
  * steps, the new one may be in another branch, so only failures known to be caught are affected. */
 int jobq__steps_finalize_failures(jobq_job *job)
 {
-    jobq__begun_step **link = &job->steps->failed;
+    jobq__begun_step **link = &job->steps->failed; /* the list of provisional failures */
     int rc = 0;
 
     while (rc == 0 && *link) {
-        if (job->has_concurrent_steps && !(*link)->is_caught) {
-            link = &(*link)->next_failed;
+        jobq__begun_step *step = *link;
+
+        if (job->has_concurrent_steps && !step->is_caught) {
+            link = &step->next_failed;
             continue;
         }
-        rc = finalize_caught_failure(job, *link);
+        rc = finalize_caught_failure(job, step);
         if (rc == 0)
-            *link = (*link)->next_failed;
+            *link = step->next_failed; /* removes the step from the list */
     }
     return rc;
 }
@@ -100,11 +103,13 @@ void jobq__steps_reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 
     if (!is_provisional || record->failed_in_fence > last_fence_before_retry)
         return;
-    /* A wait that has timed out starts afresh, like a new step. */
+    /* A wait for a signal that has timed out is treated as never stored, so that it starts afresh
+     * like a new step. */
     step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
     record->state = JOBQ_STEP_RUNNING;
     record->started_at_ms = jobq__steps_now(job);
-    record->ended_at_ms = record->due_at_ms = record->failures = record->failed_in_fence = 0;
-    record->crashes = 0;
+    record->ended_at_ms = record->due_at_ms = 0;
+    record->failures = record->crashes = 0;
+    record->failed_in_fence = 0;
     record->error_class = record->error_message = NULL;
 }

@@ -26,6 +26,8 @@ static int64_t counted_runs(const jobq_counters *counters)
     return counters->failures + counters->crashes + counters->releases;
 }
 
+/* Returns the marker to store with a step, with its value in `buffer`. If the job has no counts to
+ * reset, none is needed, and the key is NULL. */
 jobq_kv jobq__steps_progress_marker(const jobq_job *job,
                                     unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE])
 {
@@ -89,22 +91,25 @@ static void cap_counted_runs(jobq_counters *counters, int64_t max_runs)
     }
 }
 
+/* Called for a job that has just been fetched. `counters` may include crashes of any earlier run.
+ * job->was_rescued means that the latest run is among them: its worker stopped renewing the
+ * lease. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters)
 {
-    const bool worker_died = job->was_rescued;
+    const bool worker_just_died = job->was_rescued;
     earlier_runs earlier;
 
     if (counters->crashes == 0)
         return;
-    if (counted_runs(counters) == 1 && !worker_died)
+    if (counted_runs(counters) == 1 && !worker_just_died)
         return; /* a single crash, with no earlier counts to reset */
 
     earlier = read_earlier_runs(store, job);
     cap_counted_runs(counters, earlier.runs_since_progress);
     /* A crash inside a step's function uses a try of that step instead of one of the job. */
-    if (earlier.ended_in_function && worker_died && counters->crashes > 0) {
+    if (earlier.ended_in_function && worker_just_died && counters->crashes > 0) {
         counters->crashes--;
-        jobq__retry_count_interrupted_step(counters);
+        jobq__retry_count_interrupted_step(counters); /* makes the next run count that try */
     }
 }

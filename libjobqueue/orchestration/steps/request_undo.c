@@ -36,8 +36,12 @@ static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, j
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
 {
     int result = 0;
-    jobq_update_params update = {JOBQ_UPDATE_RETRY, .dry_run = dry_run,    .ids = &job->id,
-                                 .count = 1,        .fences = &job->fence, .results = &result};
+    jobq_update_params update = {.action = JOBQ_UPDATE_RETRY,
+                                 .dry_run = dry_run,
+                                 .ids = &job->id,
+                                 .count = 1,
+                                 .fences = &job->fence,
+                                 .results = &result};
     const int rc = jobq__store_update_jobs(store, &update);
 
     /* JOBQ_ENOTFOUND means that someone else has retried the job, which is as good. */
@@ -61,8 +65,9 @@ static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_
 {
     const jobq_kv deletion = {.key = job->awaited};
     jobq_attachments call = attachments_call(job, no_wait, memory);
-    jobq_update_params run_now = {JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1,
-                                  .results = &(int){0}};
+    int ignored_result = 0;
+    jobq_update_params run_now = {
+        .action = JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1, .results = &ignored_result};
 
     if (job->awaited.n == 0) /* an ordinary delay or backoff */
         return jobq__store_update_jobs(store, &run_now);
@@ -78,6 +83,7 @@ static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_
 static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool hard, bool no_wait,
                             jobq_batch *memory)
 {
+    /* Without only_reserved, the store would end a waiting job at once, without its undos. */
     jobq_cancel_params stop = {.id = job->id, .hard = hard, .only_reserved = true};
     const jobq_record *latest;
     int rc = jobq__store_cancel(store, &stop);
@@ -96,7 +102,7 @@ static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool har
 }
 
 /* Stores an undo request with the reason "cancelled", and makes the job run. For a dead job, a dry
- * run first checks that it can be retried. Returns JOBQ__UNDO_* or an error code. */
+ * run first checks that it can be retried. Returns the same as jobq__cancel_by_undoing. */
 static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job, bool hard,
                                      bool no_wait, jobq_batch *memory)
 {
@@ -123,8 +129,9 @@ static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job,
     return call.result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
 }
 
-/* Cancels a job that has pending undos, by making a worker run them. Returns JOBQ__UNDO_* or an
- * error code. Any other job is left alone, with the result JOBQ__UNDO_NOT_NEEDED (0). */
+/* Cancels a job that has pending undos, by making a worker run them. Returns JOBQ__UNDO_REQUESTED,
+ * JOBQ__UNDO_IN_PROGRESS if that was requested before, or an error code. Any other job is left
+ * alone, with the result JOBQ__UNDO_NOT_NEEDED (0). */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait)
 {
     jobq_batch batch = {0};
@@ -164,7 +171,8 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
      * child keeps its present reason, except for UNDO_FAILED, which would then be untrue. */
     const uint8_t reason =
         child->reason == JOBQ__REASON_UNDO_FAILED ? JOBQ__REASON_NOT_RETRYABLE : child->reason;
-    const jobq__undo_request request = {reason, child->error, child->died_at_ms, child->fence};
+    const jobq__undo_request request = {
+        .reason = reason, .error = child->error, .at_ms = child->died_at_ms, .fence = child->fence};
     jobq_batch batch = {0};
     jobq_attachments call = attachments_call(child, /* no_wait */ false, &batch);
     jobq__undos undos;

@@ -15,7 +15,13 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { FIRST_CAPACITY = 16 };
+static bool has_any_undo(const jobq_kv *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (*(const char *)items[i].key.p == JOBQ__KEY_UNDO) /* a key starts with its type */
+            return true;
+    return false;
+}
 
 /* Caches the attachments that this run has not seen yet. Sets job->steps if it succeeds. */
 static int read_attachments(jobq_job *job, struct jobq__steps *steps)
@@ -29,8 +35,8 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
         if (!jobq__step_cache_has(&steps->cache, call.items[i].key) &&
             !jobq__step_cache_put(&steps->cache, call.items[i]))
             return jobq__error_nomem();
-    for (size_t i = 0; i < call.item_count && !steps->may_have_unreached_undo; i++)
-        steps->may_have_unreached_undo = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
+    if (!steps->may_have_unreached_undo) /* see jobq__steps_find_unreached */
+        steps->may_have_unreached_undo = has_any_undo(call.items, call.item_count);
     steps->signal_count = jobq__signal_count(call.items, call.item_count);
     job->steps = steps;
     return 0;
@@ -44,10 +50,11 @@ int jobq__steps_load(jobq_job *job)
         return jobq__error_nomem();
     steps->cache.arena = &job->arena;
     steps->initial_counters = job->counters;
-    steps->job_timeout_ms = job->policy.timeout_ms;
+    steps->job_timeout_ms = job->policy.timeout_ms; /* saved, as a step may change job->policy */
     return read_attachments(job, steps);
 }
 
+/* Reads the attachments again, to get the signals that have arrived during this run. */
 int jobq__steps_read_signals(jobq_job *job)
 {
     return read_attachments(job, job->steps);
@@ -74,13 +81,15 @@ int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *na
                                    what, name, job->id);
 }
 
-/* Estimates the store's clock. Rounds down, so that the estimate is never ahead of it. */
+/* Estimates the store's clock: the time in its last reply, plus the time that has passed since.
+ * Rounds down, so that the estimate is never ahead. */
 int64_t jobq__steps_now(const jobq_job *job)
 {
     return job->steps->clock.now_ms +
            (jobq__clock_mono_us() - job->steps->clock.now_mono_us) / 1000;
 }
 
+/* Returns how far that estimate can be behind, which is the duration of the last store call. */
 int64_t jobq__steps_clock_lag(const jobq_job *job)
 {
     return job->steps->clock.last_call_ms;
@@ -92,22 +101,13 @@ jobq__begun_step *jobq__steps_add(jobq_job *job, const char *name)
     struct jobq__steps *steps = job->steps;
     jobq__name_counters *counters = jobq__step_cache_counters(&steps->cache, name);
     jobq__begun_step *step = jobq__arena_alloc(&job->arena, sizeof(*step));
+    jobq__begun_step **begun =
+        jobq__arena_grow(&job->arena, steps->begun, steps->begun_count, sizeof(jobq__begun_step *));
     jobq__step_key key;
 
-    if (!counters || !step)
+    if (!counters || !step || !begun)
         return NULL;
-    if (steps->begun_count == steps->begun_capacity) {
-        const size_t capacity = steps->begun_capacity * 2 + FIRST_CAPACITY;
-        jobq__begun_step **begun =
-            jobq__arena_alloc(&job->arena, capacity * sizeof(jobq__begun_step *));
-
-        if (!begun)
-            return NULL;
-        for (size_t i = 0; i < steps->begun_count; i++)
-            begun[i] = steps->begun[i];
-        steps->begun = begun;
-        steps->begun_capacity = capacity;
-    }
+    steps->begun = begun;
 
     jobq__step_key_make(&key, JOBQ__KEY_STEP, name, counters->occurrences);
     step->key = jobq__arena_slice(&job->arena, key.bytes, key.n);
@@ -126,15 +126,16 @@ jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
 }
 
 /* Remembers a failed step, in case the handler catches the failure (failures.h). failed_in_fence is
- * 0 if it has already done so. */
+ * the number of the run in which the step failed, or 0 if the failure was already caught. */
 void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
-    if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
+    if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence != 0) {
         step->next_failed = steps->failed;
         steps->failed = step;
     }
 }
 
+/* Summarizes the job's undos, for example how many are pending (may still have to run). */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out)
 {
     size_t count;
@@ -142,6 +143,12 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
 
     *out = jobq__undos_of(items, count);
     return items ? 0 : jobq__error_nomem();
+}
+
+/* Whether this run has begun the step to which the undo belongs. */
+static bool has_begun_step_of(const jobq_job *job, const jobq__stored_step *undo)
+{
+    return undo->occurrence < jobq__step_cache_occurrences(&job->steps->cache, undo->name);
 }
 
 /* Finds a step of an earlier run that has a pending undo and that this run has not begun, for
@@ -157,9 +164,10 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
         if (!jobq__stored_step_read(undos.items[i], JOBQ__KEY_UNDO, &undo) ||
             !jobq__undo_is_pending(&undos, &undo.record))
             continue;
-        if (jobq__step_cache_occurrences(&job->steps->cache, undo.name) <= undo.occurrence)
+        if (!has_begun_step_of(job, &undo))
             *name_out = undo.name;
     }
-    job->steps->may_have_unreached_undo = rc < 0 || *name_out;
+    /* Once a search has found nothing, later calls can skip it. */
+    job->steps->may_have_unreached_undo = rc < 0 || *name_out != NULL;
     return rc;
 }

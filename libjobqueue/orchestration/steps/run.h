@@ -44,7 +44,7 @@ struct jobq__steps {
     jobq__step_cache cache;
     jobq__step_clock clock;
     jobq__begun_step **begun; /* this run's steps in order */
-    size_t begun_capacity, begun_count;
+    size_t begun_count;
     jobq__begun_step *failed;  /* those that a retry of the job would repeat (failures.h) */
     jobq__begun_step *running; /* those whose functions are running (policy.h) */
 

@@ -14,6 +14,9 @@
  *   failure of a step, it is retried. An "undo request" in its attachments (key-value pairs that
  *   are stored with the job) tells the next run to perform the undos.
  * - Otherwise it is kept as a dead job, and the user chooses whether to retry or cancel it.
+ *
+ * Below, `call` is the store call that has read the attachments. It is reused to write the request,
+ * because it identifies the job and its lease, and has the store's time and the memory for replies.
  */
 #include "orchestration/steps/undo_review.h"
 
@@ -40,18 +43,19 @@ static bool must_undo(const jobq__undos *undos, jobq__cause cause,
 static int store_request(jobq__store *store, jobq_attachments *call,
                          const jobq__undo_review *review, uint8_t reason)
 {
-    jobq__undo_request request = {reason, review->error, call->now_ms, review->fence};
-    jobq__buf class_only = {0};
+    jobq__undo_request request = {
+        .reason = reason, .error = review->error, .at_ms = call->now_ms, .fence = review->fence};
+    jobq__buf reduced_error = {0};
     jobq__job_error error = {0};
     int rc;
 
     if (review->class_only && review->error.n > 0) {
         jobq__job_error_read(review->error, &call->out->arena, &error);
-        jobq__job_error_write(&class_only, &(jobq__job_error){.class_name = error.class_name});
-        request.error = jobq__job_error_bytes(&class_only);
+        jobq__job_error_write(&reduced_error, &(jobq__job_error){.class_name = error.class_name});
+        request.error = jobq__job_error_bytes(&reduced_error);
     }
     rc = jobq__undo_request_store(store, call, &request);
-    jobq__buf_free(&class_only);
+    jobq__buf_free(&reduced_error);
     return rc;
 }
 

@@ -23,7 +23,8 @@
 enum { OVER_LIMIT_BYTES = 65536 }; /* allowed for records without a result; see check_size */
 
 /* Encodes write->record. A new failure is marked with the number of this run (job->fence), so that
- * a later run can tell whether an operator has retried the job since. */
+ * a later run can tell whether an operator has retried the job since. A write that
+ * makes_no_progress, such as one that only notes the start of a try, leaves that mark as it is. */
 static void encode_record(const jobq_job *job, const jobq__step_write *write, jobq__buf *out)
 {
     jobq__step_record record = *write->record;
@@ -73,6 +74,7 @@ static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state 
 
         if (!copy)
             return false;
+        /* The record's strings must point into the cache, which outlives the caller's memory. */
         jobq__step_record_decode(*copy, &step->record);
         job->steps->has_ended_step = true;
     }
@@ -80,8 +82,9 @@ static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state 
     return true;
 }
 
-/* Updates the cache after send_write, which puts the step's record first in call->writes.
- * If the awaited key exists already, the store has returned its value for write->awaited_value. */
+/* Updates the cache after send_write, which puts the step's record first in call->writes. If the
+ * awaited key exists already, the job need not wait, and the caller gets the key's value in
+ * write->awaited_value. */
 static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                        const jobq_attachments *call)
 {
@@ -135,7 +138,7 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         return rc;
     if (is_progress)
         jobq__job_reset_tries_and_timeout(job);
-    if (!job->suspended) {
+    if (!job->suspended) { /* remember the key for such later writes */
         steps->awaited.n = write->awaited.n;
         if (write->awaited.n > 0)
             memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
@@ -185,6 +188,8 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return rc;
 }
 
+/* Writes any number of attachments, to discard steps when an undone job is retried. The caller must
+ * reload the cache afterwards. */
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count)
 {
     jobq_attachments call = {.writes = writes};

@@ -32,12 +32,14 @@ static void publish_veto(const jobq_worker *worker)
     jobq__slot *slot = worker->child->slot;
     const jobq__loop *loop = &worker->loop;
     uint32_t veto = 0; /* accepts jobs */
+    bool has_changed;
 
     if (loop->backing_off)
         veto = JOBQ__VETO_FAILED;
     else if (loop->vetoed)
         veto = JOBQ__VETO_REQUESTED;
-    if (atomic_exchange(&slot->vetoed, veto) != veto || loop->backing_off)
+    has_changed = atomic_exchange(&slot->vetoed, veto) != veto;
+    if (has_changed || loop->backing_off) /* a failure may have to be logged */
         jobq__child_wake_dispatcher(worker);
 }
 
@@ -89,7 +91,7 @@ static bool may_start_jobs(const jobq_worker *worker)
 /* Frees the current message if it is an event or a revoked job. After a job that has run, sending
  * its result wakes the dispatcher, which refills the ring. These messages have no result, so the
  * dispatcher is woken here if the ring is now empty. */
-static void discard_message(const jobq_worker *worker)
+static void release_message_without_result(const jobq_worker *worker)
 {
     jobq__child_release_message(worker->child);
     if (jobq__ring_is_empty(&worker->child->slot->jobs))
@@ -158,7 +160,7 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
         step = open_message(worker, message, cursor, job_out, event_out);
         if (step != 0)
             return step;
-        discard_message(worker);
+        release_message_without_result(worker);
     }
 }
 
@@ -177,9 +179,9 @@ static int end_previous_step(jobq_worker *worker)
                                worker->job.id);
     jobq__hook_close(worker); /* in case the step ran a `failed` callback */
     if (child->running == 0)
-        jobq__signals_reset_timers_and_mask();
+        jobq__signals_reset_timers_and_mask(); /* such as an alarm() that a job has left */
     if (child->has_message && child->message_is_event)
-        discard_message(worker);
+        release_message_without_result(worker);
     else
         jobq__child_release_message(child);
     return 0;
@@ -195,19 +197,19 @@ static bool should_exit(const jobq_worker *worker)
 
 /* After a `child.started` listener has failed: waits for the backoff and returns that event again,
  * or JOBQ_STEP_STOP if the child must exit first. */
-static int retry_start(jobq_worker *worker, jobq_event **event_out)
+static int retry_startup(jobq_worker *worker, jobq_event **event_out)
 {
     jobq__slot *slot = worker->child->slot;
 
     jobq__wake_dispatcher(&worker->shared); /* it logs the failure */
     for (;;) {
-        const uint32_t seen = atomic_load(&slot->wakeup);
+        const uint32_t seen_wakeups = atomic_load(&slot->wakeup);
 
         if (should_exit(worker) || atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
         if (jobq__loop_retry_startup(worker, &worker->child->event, event_out))
             return JOBQ_STEP_EVENT;
-        jobq__child_sleep_idle(worker, seen);
+        jobq__child_sleep_idle(worker, seen_wakeups);
     }
 }
 
@@ -231,7 +233,9 @@ static bool begin_step(jobq_worker *worker)
 }
 
 /* Returns the next job or event, or the request to stop, as a JOBQ_STEP_* value. If there is none,
- * it sleeps, or without `wait` returns JOBQ_STEP_WAIT. */
+ * it sleeps. A binding with an event loop, such as asyncio's, passes wait=false. It gets
+ * JOBQ_STEP_WAIT instead, and calls again when the child's wakeup pipe (jobq__child_fd) is
+ * readable. */
 static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
                              jobq_event **event_out)
 {
@@ -239,7 +243,7 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
 
     for (;;) {
         /* A wakeup that arrives after this line changes the counter, and prevents the sleep. */
-        const uint32_t seen = atomic_load(&child->slot->wakeup);
+        const uint32_t seen_wakeups = atomic_load(&child->slot->wakeup);
         int step;
 
         if (atomic_load(&child->slot->retiring))
@@ -260,8 +264,8 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
             return JOBQ_STEP_STOP;
         jobq__child_close_connections(worker, CONNECTION_IDLE_MS);
         if (wait)
-            jobq__child_sleep_idle(worker, seen);
-        else if (jobq__child_begin_fd_wait(worker, seen))
+            jobq__child_sleep_idle(worker, seen_wakeups);
+        else if (jobq__child_begin_fd_wait(worker, seen_wakeups))
             return JOBQ_STEP_WAIT;
     }
 }
@@ -271,11 +275,11 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     int rc;
 
     if (jobq__loop_startup_failed(&worker->loop))
-        return retry_start(worker, event_out);
+        return retry_startup(worker, event_out);
     rc = end_previous_step(worker);
     if (rc < 0)
         return rc;
-    if (worker->child->waits_on_fd)
+    if (worker->child->waits_on_fd) /* the previous call found no work for the event loop */
         jobq__child_end_fd_wait(worker);
     if (!begin_step(worker))
         return JOBQ_STEP_STOP;

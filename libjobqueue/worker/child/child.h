@@ -39,31 +39,42 @@ typedef struct {
 
 struct jobq__child {
     jobq__slot *slot;
-    /* The slot's buffer for bodies that are too large for the job ring. */
-    char *overflow;
-    uint64_t cursor;               /* ring position after the current message */
+
+    /* The running jobs: */
     jobq__child_attempt *attempts; /* slot->concurrency entries */
     uint32_t running;              /* entries in use */
     bool exclusive;                /* the running job allows no concurrent jobs */
-    bool has_message;              /* the current message still occupies the ring */
-    bool message_has_overflow;     /* its body is in `overflow` */
-    bool message_is_event;
-    bool waits_on_fd; /* the child has asked to be woken through jobq__child_fd */
-    int64_t started_ms;
-    int64_t handlers_reset_us; /* when the signal handlers were last restored */
-    jobq__memory_gauge memory;
-    int64_t initial_resident_kb;      /* measured only with max_memory */
-    jobq__buf job_error, result_data; /* reused for encoding */
-    jobq__child_connection connections[JOBQ__CHILD_CONNECTIONS];
+
+    /* The message that was last taken from the job ring: */
+    bool has_message;          /* it still occupies the ring; only then are the next three valid */
+    bool message_is_event;     /* otherwise it is a job */
+    bool message_has_overflow; /* its body is in `overflow` */
+    uint64_t cursor;           /* the ring position after it */
+    char *overflow;            /* the slot's buffer for a body that is too large for the ring */
+
+    /* The event that was last returned to the binding: */
     jobq_event event;
-    jobq_job event_job; /* the job that `event` is about */
+    jobq_job event_job; /* the job that it is about, if any */
+
+    /* For deciding when to recycle the child: */
+    int64_t started_ms;
+    jobq__memory_gauge memory;   /* its growth since the startup */
+    int64_t initial_resident_kb; /* measured only with the option max_memory */
+
+    /* Kept from one job to the next: */
+    jobq__buf job_error, result_data; /* buffers for encoding a job's outcome */
+    jobq__child_connection connections[JOBQ__CHILD_CONNECTIONS];
+    int64_t handlers_reset_us; /* when jobs' changes to signal handlers were last reverted */
+
+    bool waits_on_fd; /* between jobq__child_begin_fd_wait and jobq__child_end_fd_wait */
 };
 
-/* The life cycle: startup.c, child.c and exit.c */
+/* ---- the life cycle, in the order of the calls (startup.c, child.c, exit.c) ------------------ */
 
-/* Turns a new fork of the master into a child. `spawn_fd` is normally -1. With preload=false it is
- * the file that holds the shared memory, and the child executes the worker's command line. */
-void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd);
+/* Turns a new fork of the master into a child. `spawn_fd` is normally -1. With the option
+ * preload=false, the child executes the worker's command line to load the application afresh, and
+ * `spawn_fd` is the file through which the new program finds the shared memory. */
+void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd);
 /* Makes the program executed that way a child again. Returns JOBQ_ROLE_CHILD or an error code. */
 int jobq__child_join(jobq_worker *worker);
 /* Lets the child accept jobs, once the `child.started` listeners have run. */
@@ -72,13 +83,18 @@ void jobq__child_complete_startup(jobq_worker *worker);
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
 
-/* wakeup.c */
+/* ---- sleeping and waking (wakeup.c) ---------------------------------------------------------- */
+
+/* Other processes wake the child by incrementing slot->wakeup. `seen` is its value from before the
+ * child last looked for work or space. If it has changed since, the child does not sleep. */
+
 void jobq__child_exit_if_master_died(const jobq_worker *worker);
 void jobq__child_wake_dispatcher(const jobq_worker *worker);
 void jobq__child_wake_master(const jobq_worker *worker);
-/* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the buffer
- * was checked. Returns false if the worker is exiting and will store no more results. */
+/* Sleeps briefly while a buffer is full. Returns false if the worker is exiting and will store no
+ * more results. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen);
+/* Sleeps until the child is woken or an event is due, for a second at most. */
 void jobq__child_sleep_idle(jobq_worker *worker, uint32_t seen);
 /* A child with an event loop waits on a descriptor instead. Returns false if already woken. */
 bool jobq__child_begin_fd_wait(jobq_worker *worker, uint32_t seen);
@@ -86,8 +102,10 @@ void jobq__child_end_fd_wait(const jobq_worker *worker);
 /* Returns the descriptor to wait on after JOBQ_STEP_WAIT, or -1. */
 int jobq__child_fd(const jobq_worker *worker);
 
-/* recycle.c */
+/* ---- recycling (recycle.c) ------------------------------------------------------------------- */
+
 void jobq__child_measure_initial_memory(const jobq_worker *worker);
+/* Leaves a message that is reported as the cause if this child dies. */
 void jobq__child_set_crash_message(jobq__slot *slot, const char *text, size_t n);
 /* Recycles this child. If it dies during a job, `text` (may be NULL) becomes that job's error. */
 void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n);
@@ -101,9 +119,11 @@ void jobq__child_announce_job_limit(const jobq_worker *worker);
 /* Reopens descriptors 1 and 2 if a job closed them. Recycles the child if either had changed. */
 void jobq__child_restore_stdio(jobq_worker *worker);
 
-/* store_access.c */
+/* ---- getting a job's data into the store (store_access.c) ------------------------------------ */
+
 int jobq__child_progress(jobq_job *job); /* passes the progress to the dispatcher; returns 0 */
-/* Encodes the job's result. A large result may have to wait for the overflow buffer. */
+/* Encodes the job's return value into child->result_data, and notes its size in `result`. A large
+ * value waits until the dispatcher has stored the previous large one. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
 /* Passes the job's revision (a new payload for its retry) in place of a result. If it cannot, the
@@ -116,7 +136,8 @@ void jobq__child_release_store(const jobq_job *job);
 /* If no job is running, closes the connections that have not been used for `min_idle_ms`. */
 void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms);
 
-/* job.c */
+/* ---- turning a message into a job or event (job.c) ------------------------------------------- */
+
 /* Whether the job may start alongside the running ones. */
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message);
 /* Starts a job that jobq__slot_begin has claimed. Returns JOBQ_STEP_JOB or an error code. For a job
@@ -126,7 +147,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
 /* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,
                            jobq_event **event_out);
-/* Frees the current message's space in the ring and the overflow buffer. */
+/* Frees the current message's space in the ring and in child->overflow. */
 void jobq__child_release_message(struct jobq__child *child);
 
 #endif

@@ -9,6 +9,8 @@
  * attempt, which is private, and a run entry in the slot, from which the supervising master process
  * learns the job's timeout. Both hold the job's serial number, delivery_number, or 0 while they are
  * free.
+ *
+ * A "failure hook" is an internal job that runs the `failed` callback of a dead job.
  */
 #include <string.h>
 
@@ -64,14 +66,14 @@ static int fail_out_of_memory(jobq_worker *worker)
     return jobq__error_nomem();
 }
 
-enum { HANDLER_RESET_INTERVAL_US = 5000 };
+enum { SIGNAL_RESET_INTERVAL_US = 5000 };
 
 /* Undoes earlier jobs' changes to signal handlers, at most once per interval, because that takes
  * longer than a short job. This is only a fallback: a language binding that notices such a change
  * calls jobq_worker_reset_signals at once. */
 static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
 {
-    if (child->running > 1 || now_us - child->handlers_reset_us < HANDLER_RESET_INTERVAL_US)
+    if (child->running > 1 || now_us - child->handlers_reset_us < SIGNAL_RESET_INTERVAL_US)
         return;
     child->handlers_reset_us = now_us;
     jobq__signals_reset_handlers(/* all */ false);
@@ -93,43 +95,47 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
                          int64_t now_ms)
 {
     struct jobq__child *child = worker->child;
+    const bool is_concurrent = message->concurrency > 1;
+    jobq__buf *payload_copy = is_concurrent ? &child->attempts[i].payload : NULL;
     jobq_job *job = get_or_create_job(worker, i);
 
-    if (!job ||
-        !jobq__decode_job(message, child->overflow,
-                          message->concurrency > 1 ? &child->attempts[i].payload : NULL, job))
+    if (!job || !jobq__decode_job(message, child->overflow, payload_copy, job))
         return false;
     job->ops = &jobq__child_job_ops;
     job->owner = worker;
     job->concurrency_slot = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
+    /* With JSON logs, the master labels what this child prints with the job's id. That is possible
+     * only for a job that runs alone. */
     if (child->slot->has_json_output && child->exclusive && !is_failure_hook(job))
         memcpy(child->slot->output_job_id, job->id, sizeof(job->id));
-    if (message->concurrency > 1)
+    if (is_concurrent)
         jobq__child_release_message(child);
     return true;
 }
 
+/* Returns what the language binding must do next (JOBQ_STEP_*), an error code, or 0 for a failure
+ * hook whose dead job could not be loaded. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
     const uint32_t i = allocate_attempt(child, message);
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
+    /* These three are copied, because fill_attempt may release the message. */
     const int64_t timeout_ms = message->policy.timeout_ms;
     const uint64_t delivery_number = message->delivery_number;
-    /* A failure hook's message includes a description of the dead job. */
-    const uint64_t dead_job_size = message->dead_job_n;
+    const uint64_t dead_job_size = message->dead_job_n; /* in bytes; only for a failure hook */
 
     /* `unresolved` means that the dispatcher does not know the options of the job's handler, and
      * has sent the job only to ask for them. The handler does not run yet. */
     if (!message->policy.unresolved)
-        jobq__loop_job_started(worker);
+        jobq__loop_job_started(worker); /* makes the events `looping` and `idle` due again */
     child->attempts[i].delivery_number = delivery_number;
     child->attempts[i].started_us = now_us;
     if (child->exclusive)
-        jobq__usage_begin(&child->slot->meter, now_us);
+        jobq__usage_begin(&child->slot->meter, now_us); /* measures CPU time and memory */
 
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
@@ -137,20 +143,21 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     reset_signal_handlers(child, now_us);
     jobq__child_announce_job_limit(worker); /* near recycle_jobs, requests a replacement child */
 
-    if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
+    if (!fill_attempt(worker, message, i, now_ms))
         return fail_out_of_memory(worker);
-    atomic_store(&run->delivery_number, delivery_number);
+    atomic_store(&run->delivery_number, delivery_number); /* last, as it makes the entry valid */
     if (timeout_ms || worker->run_conf->s.max_memory_mb)
         jobq__child_wake_master(worker); /* it enforces both limits */
     *job_out = child->attempts[i].job;
     return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_size) : JOBQ_STEP_JOB;
 }
 
+/* The job ring also carries events for the application's listeners, such as job.retrying. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,
                            jobq_event **event_out)
 {
-    const int rc =
-        jobq__decode_event(message, NULL, &worker->child->event_job, &worker->child->event);
+    const int rc = jobq__decode_event(message, /* copy */ NULL, &worker->child->event_job,
+                                      &worker->child->event);
 
     *event_out = &worker->child->event;
     return rc < 0 ? fail_out_of_memory(worker) : rc;

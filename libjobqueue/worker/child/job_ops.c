@@ -26,7 +26,7 @@ static void save_error_in_slot(const jobq_job *job)
 
     jobq__job_error_write(&error, &job->job_error);
     pthread_mutex_lock(&lock);
-    atomic_store(&slot->recorded_error_delivery, 0);
+    atomic_store(&slot->recorded_error_delivery, 0); /* invalid while it is overwritten */
     if (error.n > 0 && error.n <= sizeof(slot->recorded_error)) {
         memcpy(slot->recorded_error, error.p, error.n);
         atomic_store(&slot->recorded_error_n, (uint32_t)error.n);
@@ -62,7 +62,7 @@ static void publish_step(const jobq_job *job, jobq__run *run)
         atomic_store(&run->reset_counters_delivery, delivery_of(job));
     if (job->running_step) {
         jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
-        jobq__slot_write_step(run, job->unstored_step);
+        jobq__slot_write_step(run, job->unstored_step); /* shown in the worker's status */
     }
     run->step_timeout_ms = job->policy.timeout_ms;
     run->step_backoff_ms = job->step_backoff_ms;
@@ -172,7 +172,7 @@ static int receive_interrupt(jobq_job *job)
 }
 
 /* Returns the kind of interrupt that was sent to this job, whether or not it was consumed. */
-static int get_interruption(const jobq_job *job)
+static int peek_interrupt(const jobq_job *job)
 {
     const jobq__run *run = run_of(job);
     const uint64_t delivery_number = delivery_of(job);
@@ -191,7 +191,7 @@ const jobq__job_ops jobq__child_job_ops = {
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
-    .peek_interrupt = get_interruption,
+    .peek_interrupt = peek_interrupt,
     .progress = report_progress,
     .open_log = open_log,
     .acquire_store = acquire_store,

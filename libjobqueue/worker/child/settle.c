@@ -17,7 +17,7 @@
 #include "worker/child/attempt.h"
 #include "worker/common/handlers.h"
 
-enum { PAYLOAD_RETAINED_MAX = 65536, OUTPUT_POLL_US = 100, OUTPUT_POLLS = 10000 };
+enum { PAYLOAD_RETAINED_MAX = 65536 }; /* a buffer up to this size is kept for the next job */
 
 static void release_attempt(struct jobq__child *child, jobq__child_attempt *attempt)
 {
@@ -35,10 +35,10 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
     jobq__slot *slot = worker->child->slot;
 
     for (;;) {
-        uint32_t seen = atomic_load(&slot->wakeup);
+        uint32_t seen_wakeups = atomic_load(&slot->wakeup);
         void *buffer = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), n);
 
-        if (buffer || !jobq__child_wait_for_dispatcher(worker, seen))
+        if (buffer || !jobq__child_wait_for_dispatcher(worker, seen_wakeups))
             return buffer;
     }
 }
@@ -82,8 +82,8 @@ static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job)
     const struct jobq__child *child = worker->child;
 
     if (jobq__worker_needs_restart(job)) {
-        worker->interrupted = true;
-        atomic_store(&child->slot->interrupted, 1);
+        worker->interrupted = true; /* the exit must not commit an open transaction */
+        atomic_store(&child->slot->interrupted, 1); /* the master must kill our subprocesses */
         jobq__child_recycle(worker, "a job was interrupted");
         return true;
     }
@@ -93,6 +93,8 @@ static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job)
     }
     return false;
 }
+
+enum { OUTPUT_POLL_US = 100, OUTPUT_POLLS = 10000 };
 
 /* With JSON output, the master reads this child's stdout from a pipe and labels it with
  * output_job_id. This waits, for about a second at most, until the pipe is empty, so that no output
@@ -109,14 +111,17 @@ static void wait_until_output_is_read(jobq__slot *slot)
     slot->output_job_id[0] = '\0';
 }
 
-/* Adds what the dispatcher needs, besides the outcome, to decide what becomes of the job.
- * jobq__result_message describes the fields. */
+/* Adds what the dispatcher needs, besides the outcome, to decide what becomes of the job. */
 static void describe_attempt(const jobq_job *job, uint64_t delivery_number,
                              jobq__result_message *result)
 {
+    result->cause = job->cause;
+    /* A step is a named part of a handler whose result is stored. Storing one resets the job's
+     * count of tries, and a running step has tries of its own. */
     result->has_reset_counters = job->has_reset_counters;
     result->in_step = job->running_step != NULL;
-    result->cause = job->cause;
+    /* The handler has asked for SQL that completes the job in the application's own transaction, so
+     * the job may be done already. */
     result->has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
 }
@@ -165,7 +170,7 @@ int jobq__child_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__result_message result = {.delivery_number = delivery_number,
                                    .outcome = outcome,
                                    .delay_ms = delay_ms,
-                                   .ran_us = -1,
+                                   .ran_us = -1, /* stays so if the handler never started */
                                    .ended_mono_ms = now_us / 1000};
 
     if (check_not_forked(job) < 0)
@@ -178,7 +183,8 @@ int jobq__child_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (jobq__outcome_was_started(outcome))
         account_for_run(job, now_us, &result);
 
-    /* after_exit makes the dispatcher store the outcome only once this process is gone. */
+    /* after_exit makes the dispatcher store the outcome only once this process is gone, so that a
+     * retry cannot overlap with what the job has left running. */
     result.after_exit = recycle_if_unsafe(worker, job);
     jobq__child_restore_stdio(worker);
     jobq__child_recycle_if_at_limit(worker, result.ended_mono_ms);

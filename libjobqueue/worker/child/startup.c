@@ -69,39 +69,42 @@ static void set_line_buffering(void)
     setvbuf(stdout, buffer, _IOLBF, buffer ? BUFSIZ : 0);
 }
 
-static void detach_from_master(jobq_worker *worker, uint32_t slot)
+static void detach_from_master(jobq_worker *worker, uint32_t slot_index)
 {
-    setpgid(0, 0);
+    setpgid(0, 0); /* lets the master kill this child together with its subprocesses */
     jobq__os_kill_on_parent_exit();
-    jobq__child_exit_if_master_died(worker);
+    jobq__child_exit_if_master_died(worker); /* it may have died before that took effect */
+
+    /* A child wakes the other two processes, so it needs only the write ends of their pipes. */
     close(worker->shared.master_wakeup[0]);
     close(worker->shared.dispatcher_wakeup[0]);
-    jobq__shared_restrict_to_slot(&worker->shared, slot);
+    jobq__shared_restrict_to_slot(&worker->shared, slot_index);
     replace_stdin();
-    jobq__process_unshare_file_positions();
+    jobq__process_unshare_file_positions(); /* or a read here would move them for all children */
     raise_oom_score();
 }
 
-static void initialize(jobq_worker *worker, uint32_t slot)
+static void initialize(jobq_worker *worker, uint32_t slot_index)
 {
     struct jobq__child *child;
 
     set_line_buffering();
     worker->role = JOBQ_ROLE_CHILD;
-    worker->slot = slot;
-    worker->fork_generation = jobq__fork_generation();
+    worker->slot = slot_index;
+    worker->fork_generation = jobq__fork_generation(); /* to detect a fork by a handler */
     worker->child = child = jobq__zalloc(sizeof(*child));
     if (child)
         child->attempts = jobq__zalloc(worker->shared.concurrency * sizeof(*child->attempts));
     if (!child || !child->attempts) {
         static const char text[] = "out of memory while starting a child";
 
-        jobq__child_set_crash_message(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
+        jobq__child_set_crash_message(jobq__slot_at(&worker->shared, slot_index), text,
+                                      sizeof(text) - 1);
         _exit(1);
     }
 
-    child->slot = jobq__slot_at(&worker->shared, slot);
-    child->overflow = jobq__slot_body_buffer(&worker->shared, slot);
+    child->slot = jobq__slot_at(&worker->shared, slot_index);
+    child->overflow = jobq__slot_body_buffer(&worker->shared, slot_index);
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
@@ -113,28 +116,28 @@ static void initialize(jobq_worker *worker, uint32_t slot)
  * itself. The new program calls this function to become a child of the pool again. */
 int jobq__child_join(jobq_worker *worker)
 {
-    const int slot = jobq__spawn_attach(worker);
+    const int slot_index = jobq__spawn_attach(worker);
 
-    if (slot < 0)
-        return slot;
+    if (slot_index < 0)
+        return slot_index;
     jobq__os_kill_on_parent_exit(); /* again, because only Linux keeps this across exec */
     jobq__child_exit_if_master_died(worker);
-    jobq_queue_disconnect(worker->queue);
+    jobq_queue_disconnect(worker->queue); /* loading the application may have connected it */
     fflush(stdout);
-    initialize(worker, (uint32_t)slot);
+    initialize(worker, (uint32_t)slot_index);
     return JOBQ_ROLE_CHILD;
 }
 
 /* Turns a new fork of the master into a child. `spawn_fd` is the file that holds the shared memory
  * if the child must execute the command line (preload=false), and otherwise -1. */
-void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
+void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd)
 {
-    detach_from_master(worker, slot);
-    initialize(worker, slot);
+    detach_from_master(worker, slot_index);
+    initialize(worker, slot_index);
     if (spawn_fd >= 0) {
         char text[160];
 
-        jobq__spawn_exec(worker, spawn_fd, slot);
+        jobq__spawn_exec(worker, spawn_fd, slot_index); /* returns only if it fails */
         snprintf(text, sizeof(text), "cannot execute the worker's command line: %s",
                  strerror(errno));
         jobq__child_set_crash_message(worker->child->slot, text, strlen(text));
@@ -152,10 +155,11 @@ void jobq__child_complete_startup(jobq_worker *worker)
     uint32_t starting = JOBQ__SLOT_STARTING;
 
     jobq__child_measure_initial_memory(worker);
-    jobq__trace_install(worker); /* records a stack trace at a crash or kill */
-    jobq__stdio_guard_init(&worker->stdio);
-    atomic_store(&child->slot->started, 1);
-    atomic_store(&worker->shared.control_block->child_started, 1);
+    jobq__trace_install(worker);            /* records a stack trace at a crash or kill */
+    jobq__stdio_guard_init(&worker->stdio); /* to detect a job that closes stdout or stderr */
+    atomic_store(&child->slot->started, 1); /* an exit is no longer a failed startup */
+    atomic_store(&worker->shared.control_block->child_started, 1); /* the pool may be ready */
+    /* The dispatcher sends jobs only to LIVE slots. */
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
     jobq__child_wake_dispatcher(worker);
 }

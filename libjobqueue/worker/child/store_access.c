@@ -36,11 +36,13 @@ int jobq__child_progress(jobq_job *job)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* When a job ends, job.c sends the dispatcher a jobq__result_message. The functions below encode
- * the data that goes with the message into child->result_data. job.c copies small data from there
- * into the message. Large data goes into the slot's overflow buffer, which holds one result at a
- * time. slot->large_result_owner identifies the job that occupies the buffer, and the dispatcher
- * resets it to 0 after storing the result. */
+/* When a job ends, settle.c sends the dispatcher a jobq__result_message. The functions below encode
+ * the data that goes with the message into child->result_data, from where settle.c copies small
+ * data into the message.
+ *
+ * Large data goes into the slot's overflow buffer, which holds one result at a time.
+ * slot->large_result_owner is the serial number (delivery_number) of the job that occupies the
+ * buffer. The dispatcher resets it to 0 after storing the result. */
 
 /* Waits until the overflow buffer is free. Returns false if the worker is exiting and will store no
  * more results. */
@@ -140,7 +142,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 
     connection = lock_connection(worker, job);
     if (!connection->queue)
-        rc = jobq_queue_clone(worker->queue, &connection->queue);
+        rc = jobq_queue_clone(worker->queue, &connection->queue); /* has its own connection */
     if (rc < 0) {
         pthread_mutex_unlock(&connection->lock);
         return rc;
@@ -163,11 +165,11 @@ void jobq__child_release_store(const jobq_job *job)
 
 void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms)
 {
+    if (worker->child->running != 0)
+        return; /* a running job may be using a connection */
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++) {
         const jobq__child_connection *connection = &worker->child->connections[i];
 
-        if (worker->child->running != 0)
-            return; /* a running job may be using a connection */
         if (connection->queue && jobq__clock_mono_ms() - connection->used_ms >= min_idle_ms)
             jobq__store_disconnect(connection->queue->store);
     }

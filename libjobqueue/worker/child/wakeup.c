@@ -30,6 +30,8 @@ void jobq__child_wake_master(const jobq_worker *worker)
 {
     jobq__control_block *control_block = worker->shared.control_block;
 
+    /* The exchange lets only one child send the wakeup. The load avoids that slower operation while
+     * the master is awake. */
     if (atomic_load(&control_block->master_sleeping) &&
         atomic_exchange(&control_block->master_sleeping, 0))
         jobq__wake_master(&worker->shared);
@@ -47,6 +49,9 @@ bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
     return true;
 }
 
+/* Sleeps until the child is woken or an event is due. As in Laravel, listeners get the event
+ * `looping` before each job and periodically while idle. The two hooks let the language binding run
+ * other threads meanwhile, for example by releasing Python's GIL. */
 void jobq__child_sleep_idle(jobq_worker *worker, uint32_t seen)
 {
     const jobq_worker_hooks *hooks = &worker->callbacks;

@@ -35,19 +35,28 @@ typedef struct {
 
 /* ---- classifying a descriptor ---------------------------------------------------------------- */
 
+/* Like format_address, for a Unix socket. */
+static bool format_unix_address(connection_info *info)
+{
+    const char *path = info->peer.local.sun_path; /* at most 108 bytes, possibly unterminated */
+
+    if (path[0] != '\0') {
+        snprintf(info->address, sizeof(info->address), "%.108s", path);
+        return true;
+    }
+    /* An abstract address starts with a NUL byte, which is shown as "@". */
+    snprintf(info->address, sizeof(info->address), "@%.107s", path + 1);
+    /* On Linux it may consist only of NUL bytes, and is then recognized by its length. */
+    return path[1] != '\0' || (JOBQ__LINUX && info->peer_size > sizeof(sa_family_t));
+}
+
 /* Fills info->address. Returns false if the peer has no address, as in a socket pair. */
 static bool format_address(connection_info *info)
 {
-    const char *path = info->peer.local.sun_path;
     char host[64], port[8];
 
-    if (info->peer.any.sa_family == AF_UNIX) {
-        /* An abstract address starts with a NUL byte, which is shown as "@". */
-        snprintf(info->address, sizeof(info->address), "%c%.107s", path[0] ? path[0] : '@',
-                 path + 1);
-        /* On Linux it may consist only of NUL bytes, and is then recognized by its length. */
-        return path[0] || path[1] || (JOBQ__LINUX && info->peer_size > sizeof(sa_family_t));
-    }
+    if (info->peer.any.sa_family == AF_UNIX)
+        return format_unix_address(info);
     if (getnameinfo(&info->peer.any, info->peer_size, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0)
         return false;
@@ -88,7 +97,7 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *inf
            !contains(worker->run_conf->s.shared_sockets, info->address);
 }
 
-/* ---- replacing it ---------------------------------------------------------------------------- */
+/* ---- acting on all connections --------------------------------------------------------------- */
 
 static int open_disconnected_socket(void)
 {
@@ -100,9 +109,10 @@ static int open_disconnected_socket(void)
     return pair[0];
 }
 
+/* The argument of the three callbacks below, which return 0 to go on to the next descriptor. */
 typedef struct {
     const jobq_worker *worker;
-    jobq__buf *addresses;
+    jobq__buf *addresses; /* only for append_address */
 } scan_context;
 
 /* Replaces the socket instead of closing it. Otherwise the application's client would write to the
@@ -142,6 +152,7 @@ static int set_close_on_exec(void *user_data, int fd)
     return 0;
 }
 
+/* A child that is about to execute the program anew can simply let exec close the connections. */
 void jobq__connections_close_on_exec(const jobq_worker *worker)
 {
     jobq__process_each_fd(set_close_on_exec, &(scan_context){.worker = worker});
@@ -158,6 +169,7 @@ static int append_address(void *user_data, int fd)
     return 0;
 }
 
+/* Lists the connections for a message to the user, as in "10.0.0.5:6379, /run/db.sock". */
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
 {
     jobq__process_each_fd(append_address, &(scan_context){.worker = worker, .addresses = out});

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes the job and event messages that the scheduler encodes for the process that runs handlers.
+ * Decodes the messages that a process that runs handlers gets from the scheduler, which fetches the
+ * jobs. A message is either a job to run, or an event for the application's listeners, such as
+ * job.retrying. An event includes the job that it is about, so both have the same format.
  *
- * A message is a jobq__job_message (ipc/messages.h) followed by unterminated strings: id, queue,
- * job name, header, event name, event data and body. The fields that end in _n are their lengths. A
- * large body is in a separate `overflow` buffer instead.
+ * That is a jobq__job_message (ipc/messages.h) followed by unterminated strings: id, queue, job
+ * name, header, event name, event data and body. The fields that end in _n are their lengths, which
+ * are 0 for the parts that a message lacks. A large body is in a separate `overflow` buffer
+ * instead.
  */
 #include "worker/common/decode.h"
 
@@ -36,6 +39,8 @@ static bool copy_payload(jobq__buf *copy, jobq_job *job)
     return true;
 }
 
+/* Fills `job`. Its header and body are copied into `copy`, or point into the message if that is
+ * NULL. Returns false if memory runs out. */
 bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jobq__buf *copy,
                       jobq_job *job)
 {
@@ -46,9 +51,8 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
 
     jobq__job_reset(job);
     job->header_bytes = next_string(&p, message->header_n);
-    job->body =
-        jobq__slice(message->body_in_overflow ? overflow : p + message->event_n + message->data_n,
-                    message->body_n);
+    p += (size_t)message->event_n + message->data_n; /* skips the event's name and data */
+    job->body = jobq__slice(message->body_in_overflow ? overflow : p, message->body_n);
     if (copy && !copy_payload(copy, job))
         return false;
 
@@ -81,15 +85,16 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
 int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_job *job,
                        jobq_event *event)
 {
-    const char *name = (const char *)(message + 1) + message->id_n + message->queue_n +
-                       message->name_n + message->header_n;
+    const char *event_name = (const char *)(message + 1) + message->id_n + message->queue_n +
+                             message->name_n + message->header_n;
+    const char *event_data = event_name + message->event_n;
 
-    if (!jobq__decode_job(message, NULL, copy, job))
+    if (!jobq__decode_job(message, /* overflow */ NULL, copy, job))
         return JOBQ_ENOMEM;
     event->job = message->id_n ? job : NULL;
     /* A `failed` callback runs from an internal queue. Listeners see the original queue instead. */
     event->queue = jobq__failure_hook_source_queue(job->queue);
-    return jobq__event_read(event, name, message->event_n, name + message->event_n, message->data_n)
-               ? JOBQ_STEP_EVENT
-               : 0;
+    if (!jobq__event_read(event, event_name, message->event_n, event_data, message->data_n))
+        return 0;
+    return JOBQ_STEP_EVENT;
 }

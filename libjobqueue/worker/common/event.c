@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Event accessors, and the encoding of event fields for their transfer to a child process. Each
- * field is a NUL-terminated key, a NUL-terminated string (empty for a number) and a native double.
+ * The events that the library reports to an application's listeners, such as job.retrying. An event
+ * has a name and a few fields, each a string or a number, such as attempt=3.
+ *
+ * Some events arise in the process that stores the outcomes of jobs, while the listeners run in a
+ * child process. For that transfer, each field is encoded as a NUL-terminated key, a NUL-terminated
+ * string (empty for a number) and a native double.
  */
 #include "worker/common/event.h"
 
@@ -11,7 +15,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { MESSAGE_MAX = 1024 };
+/* ---- names ----------------------------------------------------------------------------------- */
 
 #define ROW(name, where) name,
 static const char *const names[] = {JOBQ_EVENT_LIST(ROW)};
@@ -44,6 +48,7 @@ static bool is_event(const char *name, bool of_queue)
     return false;
 }
 
+/* Checks the name for which the application adds a listener. Returns 0 or JOBQ_EINVAL. */
 int jobq_event_check(const char *name, bool of_queue)
 {
     const char *owner = of_queue ? "Queue" : "Worker", *similar;
@@ -62,6 +67,8 @@ int jobq_event_check(const char *name, bool of_queue)
     jobq__str_list(allowed, sizeof(allowed), event_name_at, &of_queue);
     return jobq__error_invalid(name, "unknown event \"%.64s\"; a %s has %s", name, owner, allowed);
 }
+
+/* ---- accessors for listeners ----------------------------------------------------------------- */
 
 const char *jobq_event_name(const jobq_event *event)
 {
@@ -89,6 +96,8 @@ const jobq_event_field *jobq_event_data(const jobq_event *event, size_t i)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+enum { FIELD_TEXT_MAX = 1024 };
+
 static void add_field(jobq__buf *out, const char *key, const char *text, double number)
 {
     jobq__buf_add(out, key, strlen(key) + 1);
@@ -96,11 +105,16 @@ static void add_field(jobq__buf *out, const char *key, const char *text, double 
     jobq__buf_add(out, &number, sizeof(number));
 }
 
+static void add_number(jobq__buf *out, const char *key, double number)
+{
+    add_field(out, key, "", number);
+}
+
 /* Adds a string, truncated and on one line. An empty one is omitted, as it would mean a number. */
 static void add_text(jobq__buf *out, const char *key, jobq_slice value)
 {
-    char text[MESSAGE_MAX + 1];
-    size_t n = value.p ? jobq__utf8_truncate(value.p, value.n, MESSAGE_MAX) : 0;
+    char text[FIELD_TEXT_MAX + 1];
+    size_t n = value.p ? jobq__utf8_truncate(value.p, value.n, FIELD_TEXT_MAX) : 0;
 
     if (n == 0)
         return;
@@ -115,7 +129,7 @@ void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t
         if (data[i].text)
             add_text(out, data[i].key, jobq__slice_text(data[i].text));
         else
-            add_field(out, data[i].key, "", data[i].number);
+            add_number(out, data[i].key, data[i].number);
     }
 }
 
@@ -126,15 +140,15 @@ void jobq__event_write_attempt(jobq__buf *out, const jobq__delivery *delivery, j
                                const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
-    add_field(out, "attempt", "",
-              (double)(delivery->counters.failures + delivery->counters.crashes + 1));
+    add_number(out, "attempt",
+               (double)(delivery->counters.failures + delivery->counters.crashes + 1));
     add_text(out, "outcome", jobq__slice_text(jobq_outcome_display_name(outcome)));
     if (disposition && disposition->op == JOBQ_OP_RETRY)
-        add_field(out, "delay", "", (double)disposition->delay_ms / 1000);
+        add_number(out, "delay", (double)disposition->delay_ms / 1000);
     if (disposition && disposition->op == JOBQ_OP_DEAD)
         add_text(out, "reason", jobq__slice_text(jobq__reason_name(disposition->reason)));
     if (duration_ms >= 0)
-        add_field(out, "duration", "", (double)duration_ms / 1000);
+        add_number(out, "duration", (double)duration_ms / 1000);
     if (job_error) {
         add_text(out, "class", job_error->class_name);
         add_text(out, "message", job_error->message);
@@ -142,7 +156,7 @@ void jobq__event_write_attempt(jobq__buf *out, const jobq__delivery *delivery, j
     /* An error without an exception class, such as a crash or a kill, also reports its trace. */
     if (job_error && !job_error->class_name.p && job_error->trace.p) {
         add_text(out, "location", job_error->where);
-        add_field(out, "trace", job_error->trace.p, 0);
+        add_field(out, "trace", job_error->trace.p, 0); /* in full, with its line breaks */
     }
 }
 

@@ -17,6 +17,8 @@
 
 #include "util/error.h"
 
+/* ---- finding a handler ----------------------------------------------------------------------- */
+
 static bool has_name(const jobq__handler *handler, jobq_slice name)
 {
     return handler->name_n == name.n && memcmp(handler->name, name.p, name.n) == 0;
@@ -55,11 +57,18 @@ int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq
     return index;
 }
 
+int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job)
+{
+    return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
+}
+
 jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq_slice name)
 {
     return find_any_version(worker, name) >= 0 ? JOBQ_OUTCOME_UNSUPPORTED_VERSION
                                                : JOBQ_OUTCOME_UNKNOWN_NAME;
 }
+
+/* ---- a handler's options, whose values are in conf->s ---------------------------------------- */
 
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
 {
@@ -81,11 +90,6 @@ uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
         max = concurrency > max ? concurrency : max;
     }
     return max;
-}
-
-int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job)
-{
-    return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
 }
 
 /* Returns the options of the job's handler, or NULL if it has none. */
@@ -137,6 +141,8 @@ bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
     return conf && conf->s.maps == JOBQ__MAPS_OBJECT;
 }
 
+/* ---- lists for the worker's record in the store, which shows what it can run ----------------- */
+
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < worker->handler_count; i++) {
@@ -151,6 +157,9 @@ void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
         jobq__buf_addf(out, "%s\n", worker->queues[i]);
 }
 
+/* ---- after an interrupted handler ------------------------------------------------------------ */
+
+/* With these flags, waitid neither waits nor reaps. It fails if the process has no children. */
 static bool has_subprocesses(void)
 {
     siginfo_t info = {0};
@@ -167,6 +176,10 @@ bool jobq__worker_needs_restart(const jobq_job *job)
            (!job->cooperative || has_subprocesses());
 }
 
+/* ---- resolved options ------------------------------------------------------------------------ */
+
+/* Declares that the resolver's handlers have options. Only then are jobs handed out as
+ * unresolved. */
 void jobq_worker_expect_resolved_options(jobq_worker *worker)
 {
     worker->expects_resolved_options = true;

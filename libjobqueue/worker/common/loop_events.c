@@ -26,7 +26,7 @@
 #include "worker/common/event.h"
 
 enum { SLEEP_MIN_MS = 10, BACKOFF_FIRST_MS = 500, BACKOFF_MAX_MS = 2000 };
-enum { FINITE_MAX_FAILURES = 4 }; /* see stop_finite_worker */
+enum { FINITE_MAX_FAILURES = 4 }; /* after which a worker with --once or the like gives up */
 
 /* ---- emitting events ------------------------------------------------------------------------- */
 
@@ -64,7 +64,8 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     const jobq__control_block *block = worker->shared.control_block;
 
     worker->loop.looping_emitted = true;
-    worker->loop.vetoed = worker->loop.backing_off = worker->loop.in_job = false;
+    worker->loop.in_job = false;
+    worker->loop.vetoed = worker->loop.backing_off = false;
     worker->loop.looping_began_ms = now_ms;
     worker->loop.next_event_ms = now_ms + poll_interval_ms(worker);
     emit_event(event, "looping", event_out);
@@ -125,7 +126,10 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
  * is ignored. During a backoff, jobs are vetoed already and must remain so. */
 void jobq_worker_veto(jobq_worker *worker)
 {
-    worker->loop.vetoed = worker->loop.looping_emitted || worker->loop.backing_off;
+    /* The start of a job clears looping_emitted. */
+    const bool is_from_looping_listener = worker->loop.looping_emitted;
+
+    worker->loop.vetoed = is_from_looping_listener || worker->loop.backing_off;
 }
 
 /* ---- failures -------------------------------------------------------------------------------- */
@@ -150,7 +154,7 @@ bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
         return false;
     jobq__str_one_line(block->app_outage.cause, sizeof(block->app_outage.cause), cause,
                        strlen(cause));
-    atomic_store(&block->app_outage.unlogged, 1);
+    atomic_store(&block->app_outage.unlogged, 1); /* the cause is now complete and can be logged */
     return true;
 }
 
@@ -233,7 +237,7 @@ void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;
     jobq__loop *loop = &worker->loop;
-    /* emit_looping sets this time, and the end of this function resets it to 0. */
+    /* looping_began_ms is set from a `looping` event until its success is recorded below. */
     const bool looping_ran = loop->looping_began_ms != 0;
     /* The step that has just ended was `child.started`, and `looping` has no listener. No other
      * sign of recovery will ever come, so this success ends an outage even before min_end_ms. */

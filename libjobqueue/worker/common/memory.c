@@ -6,6 +6,9 @@
  * The limit is checked after every job, but measuring private memory is slow. A check therefore
  * first estimates the growth from cheap figures (page faults and resident size). It measures only
  * if the limit may have been passed, or if the last measurement is old.
+ *
+ * The gauge's fields checked_* describe the last check. measured_*, resident_kb and growth_kb
+ * describe the last measurement.
  */
 #include "worker/common/memory.h"
 
@@ -81,7 +84,8 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
     getrusage(RUSAGE_SELF, &usage);
     faults = usage.ru_minflt + usage.ru_majflt;
 
-    /* The periods below count from the first check, however long ago the process started. */
+    /* The first check restarts the age of the measurement. A small process that has waited long for
+     * its first job thus still takes the shortcut below. */
     if (!gauge->checked_us)
         gauge->measured_us = now_us;
     /* Far below the limit, even the estimate is skipped. */

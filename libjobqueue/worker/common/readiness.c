@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Readiness: the flag behind jobq_worker_ready, and the ready_file that exists while it is set. The
- * process that fetches jobs (the dispatcher, or a worker without children) updates both. The
+ * Publishes whether the worker is ready: connected to its store and accepting jobs. The application
+ * reads a flag in shared memory with jobq_worker_ready. An outside check, such as a Kubernetes
+ * readiness probe, tests for the file in the option ready_file, which exists while the flag is set.
+ *
+ * The process that fetches jobs (the dispatcher, or a worker without children) updates both. The
  * supervising master process clears them if the dispatcher dies.
  */
 #include "worker/common/readiness.h"
@@ -51,6 +54,7 @@ static int prepare_file(const char *path)
     return unlink(path) < 0 && errno != ENOENT ? -1 : 0;
 }
 
+/* Called before the worker starts, so that an unusable path is reported at once. */
 int jobq__ready_begin(jobq_worker *worker)
 {
     const char *const path = worker->run_conf->s.ready_file;
