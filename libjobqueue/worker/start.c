@@ -45,7 +45,8 @@ static int check_inline(const jobq_conf *conf)
 }
 
 /* Starts the worker and returns this process's JOBQ_ROLE_*, or an error code. Like fork,
- * jobq__master_run returns in each child. In the master, it returns once the pool has exited. */
+ * jobq__master_run returns in each child. In the master, it returns once the pool has exited, with
+ * the exit code in *code_out. */
 static int start_role(jobq_worker *worker, int *code_out)
 {
     const bool is_supervised = jobq__channel_open() != NULL;
@@ -55,7 +56,10 @@ static int start_role(jobq_worker *worker, int *code_out)
         return rc;
     if (worker->run_conf->s.processes == 0)
         return jobq__inline_begin(worker, /* single_job */ false);
-    return jobq_worker_is_spawned() ? jobq__child_join(worker) : jobq__master_run(worker, code_out);
+    /* With preload=false, each child executes the worker's command again, and so arrives here. */
+    if (jobq_worker_is_spawned())
+        return jobq__child_join(worker);
+    return jobq__master_run(worker, code_out);
 }
 
 int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
@@ -86,7 +90,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if (rc < 0)
         return rc;
     role = start_role(worker, code_out);
-    if (role == JOBQ_ROLE_MASTER) {
+    if (role == JOBQ_ROLE_MASTER) { /* the worker has already run and stopped */
         worker->role = JOBQ_ROLE_MASTER;
         jobq__channel_leave(worker);
     }
@@ -95,7 +99,8 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     return role;
 }
 
-static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
+static int next_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
+                             jobq_event **event_out)
 {
     jobq__error_clear();
     if (worker->role == JOBQ_ROLE_CHILD)
@@ -109,12 +114,12 @@ static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
 
 int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
-    return next_step(worker, /* wait */ true, job_out, event_out);
+    return next_job_or_event(worker, /* wait */ true, job_out, event_out);
 }
 
 int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
-    return next_step(worker, /* wait */ false, job_out, event_out);
+    return next_job_or_event(worker, /* wait */ false, job_out, event_out);
 }
 
 int jobq_worker_fd(const jobq_worker *worker)

@@ -21,7 +21,8 @@ enum { ROLE_NOT_STARTED = -1 };
 /* ---- creation -------------------------------------------------------------------------------- */
 
 /* A jobq_conf is a set of options, whose values are in conf->s. Its scope says what it configures,
- * such as a worker or a handler. This returns a copy of `conf`, or an empty set for NULL. */
+ * such as a worker or a handler. This returns a copy of `conf`, or for NULL an empty set whose
+ * option names are in snake_case. */
 static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
 {
     return conf ? jobq__conf_copy(conf) : jobq_conf_new(scope, JOBQ_STYLE_SNAKE);
@@ -36,7 +37,7 @@ static void read_restart_mark(jobq_worker *worker)
     /* A missing SQLite file has no restart requests. Reading would create it, although this worker
      * may never run, or may be given another store. */
     if (jobq__store_file_is_missing(worker->queue->store)) {
-        worker->restart_mark = (jobq_restart_mark){0, 0};
+        worker->restart_mark = (jobq_restart_mark){.generation = 0, .control_version = 0};
         return;
     }
     jobq__batch_reset(params.out);
@@ -87,8 +88,8 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     return 0;
 }
 
-/* Finishes an incomplete inline run first. In a forked process it releases only that process's
- * copies of the memory and descriptors. */
+/* A worker that still runs jobs in this process ("inline") is finished first. In a forked process,
+ * this releases only that process's copies of the memory and descriptors. */
 void jobq_worker_free(jobq_worker *worker)
 {
     if (!worker)
@@ -111,18 +112,18 @@ void jobq_worker_free(jobq_worker *worker)
     jobq__sink_clear(worker);
     jobq__hook_close(worker);
     jobq__job_release_memory(&worker->job);
-    if (worker->role != JOBQ_ROLE_CHILD)
+    if (worker->role != JOBQ_ROLE_CHILD) /* a child keeps the shared memory until it exits */
         jobq__shared_free(&worker->shared);
     jobq__free(worker);
 }
 
 /* ---- configuration --------------------------------------------------------------------------- */
 
-static int check_not_started(const jobq_worker *worker, const char *operation)
+static int check_not_started(const jobq_worker *worker, const char *what)
 {
     return worker->role == ROLE_NOT_STARTED
                ? 0
-               : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", operation);
+               : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", what);
 }
 
 int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf)
@@ -183,6 +184,7 @@ void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue)
     worker->handlers[worker->handler_count - 1].queue = jobq__strdup(queue);
 }
 
+/* Declares whether the caller can look up handlers on demand, besides the registered ones. */
 void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
 {
     worker->has_resolver = has_resolver;
@@ -201,10 +203,11 @@ int jobq_worker_listen(jobq_worker *worker, const char *event)
 
     if (rc < 0)
         return rc;
+    /* Bit i stands for the i-th event of the list. The check above ensures that there is one. */
     while (strcmp(jobq_event_list(i), event) != 0)
         i++;
     worker->listened_events |= (uint32_t)1 << i;
-    jobq__loop_listen(worker, event);
+    jobq__loop_listen(worker, event); /* "looping" and "idle" also have flags of their own */
     return 0;
 }
 

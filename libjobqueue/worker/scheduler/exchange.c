@@ -17,6 +17,9 @@
  *   weights       the order of the queues, if they share the worker in fixed proportions
  *   coordination  asks whether a queue's limits, schedules or batches need processing
  *
+ * A fetch takes up to `want` jobs. Only `want_rescued` of them may be "rescued" jobs, which were
+ * recovered from a dead worker, because such a job may kill this worker too.
+ *
  * The worker's main loop chooses its next action from scheduler->input. This file reads the loop's
  * deadlines there, and records what it has learned, such as that the queues are empty.
  */
@@ -103,25 +106,26 @@ static void handle_update_reply(jobq__scheduler *scheduler, jobq__inflight *infl
  * the next exchange. Returns true if a job became ready again. */
 static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
 {
-    bool requeued = false;
+    bool made_jobs_ready = false;
 
     for (size_t i = 0; i < n; i++) {
         const jobq_settlement *settlement = &scheduler->settlements->items[i];
+        jobq__inflight *inflight = scheduler->settlements->jobs[i];
 
         if (settlement->result == JOBQ__UNCONFIRMED)
             continue;
-        jobq__coordination_record_settlement(scheduler, scheduler->settlements->jobs[i],
-                                             settlement);
+        jobq__coordination_record_settlement(scheduler, inflight, settlement);
         if (jobq__settlement_is_update(settlement)) {
-            handle_update_reply(scheduler, scheduler->settlements->jobs[i], settlement);
+            handle_update_reply(scheduler, inflight, settlement);
             continue;
         }
-        scheduler->settlements->jobs[i]->status = settlement->result;
-        requeued = requeued || settlement->op == JOBQ_OP_REQUEUE ||
-                   (settlement->op == JOBQ_OP_RETRY && settlement->delay_ms <= 0);
-        jobq__settlement_complete(scheduler, scheduler->settlements->jobs[i]);
+        inflight->status = settlement->result;
+        if (settlement->op == JOBQ_OP_REQUEUE ||
+            (settlement->op == JOBQ_OP_RETRY && settlement->delay_ms <= 0))
+            made_jobs_ready = true;
+        jobq__settlement_complete(scheduler, inflight);
     }
-    return requeued;
+    return made_jobs_ready;
 }
 
 /* Enters the fetched jobs in the job table, and returns their number. */
@@ -138,9 +142,9 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
          * comparing the worker's jobs with the store's list (reconcile.h). */
         scheduler->reconcile->needed |= !inflight;
 
-        /* A "rescued" job was recovered from a dead worker, which may have left more. A fetch takes
-         * only a few of those (want_rescued) and fills up with newer jobs, which overtake the rest.
-         * Resetting the prefetch count keeps the next fetches small, so that few do. */
+        /* The dead worker may have left more jobs. A fetch takes only want_rescued of them and
+         * fills up with newer jobs. Keep the next fetches small, so that few newer jobs overtake
+         * the remaining rescued ones. */
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
@@ -184,6 +188,8 @@ static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int6
      * this call fetches hook jobs, which would run first. */
     if (settles_all && !fetches_hooks)
         jobq__write_ahead_attach(scheduler, exchange);
+
+    /* The writes for unique keys, rate limits and progress share the list of settlements. */
     if (scheduler->write_ahead->waiting_jobs > 0)
         exchange->settle_count = jobq__write_ahead_add_writes(scheduler, exchange->settle_count);
     exchange->settle_count = jobq__progress_add_writes(scheduler, exchange->settle_count);
@@ -298,17 +304,17 @@ static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
  * now. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    const bool is_planned = scheduler->input.deadlines.maintain_at_ms > 0 &&
-                            scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
+    const bool is_known_to_be_due = scheduler->input.deadlines.maintain_at_ms > 0 &&
+                                    scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
 
-    return !uses_hook_queues(scheduler) && !is_planned &&
+    return !uses_hook_queues(scheduler) && !is_known_to_be_due &&
            scheduler->now_ms >= scheduler->maintenance->not_before_ms &&
            jobq__exchange_is_overdue(exchange);
 }
 
-/* Makes the due delayed jobs ready. They may have priority over the fetched jobs, so those are
- * requeued. */
-static void promote_before_starting(jobq__scheduler *scheduler)
+/* Makes the overdue delayed jobs ready, and gives the fetched jobs back. An overdue job in the
+ * queue "high" would otherwise wait behind the jobs that were just fetched from "low". */
+static void let_overdue_jobs_go_first(jobq__scheduler *scheduler)
 {
     if (jobq__maintenance_run(scheduler) > 0)
         jobq__jobs_requeue_prefetched(scheduler);
@@ -320,11 +326,13 @@ static void promote_before_starting(jobq__scheduler *scheduler)
 static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                             size_t fetched, bool more_queues)
 {
-    /* If the worker was woken but found no job, a hook job may have been the cause. The hook queues
-     * are also polled after an empty fetch if they have never been polled. */
-    scheduler->input.hooks.should_fetch |=
-        fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
-    jobq__scheduler_record_fetch(scheduler, /* empty */ fetched == 0 || exchange->exhausted,
+    const bool expected_jobs = scheduler->input.fetch.may_have_jobs; /* as after a wakeup */
+    const bool never_polled_hooks = scheduler->hooks->polled_ms == 0;
+
+    /* The store also wakes the worker for a hook job, which this fetch could not find. */
+    if (fetched == 0 && (expected_jobs || never_polled_hooks))
+        scheduler->input.hooks.should_fetch = true;
+    jobq__scheduler_record_fetch(scheduler, /* exhausted */ fetched == 0 || exchange->exhausted,
                                  exchange->ready_jobs_locked);
     jobq__active_record_fetch(scheduler, fetched);
     if (more_queues)
@@ -340,11 +348,13 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
                            jobq__fetch_batch *fetch, bool includes_postponed)
 {
     size_t fetched;
-    bool requeued, more_queues;
+    bool made_jobs_ready, more_queues;
 
     jobq__outage_record_success(scheduler, exchange->now_ms);
+    /* A new version means that an operator has requested a pause, restart or cancellation. */
     jobq__control_record_version(scheduler, exchange->control_version);
-    requeued = complete_settlements(scheduler, exchange->settle_count);
+
+    made_jobs_ready = complete_settlements(scheduler, exchange->settle_count);
     jobq__postponed_schedule_resend(scheduler, includes_postponed);
     jobq__weights_record_exchange(scheduler, exchange);
     more_queues = jobq__coordination_record_exchange(scheduler, exchange);
@@ -360,13 +370,13 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
     } else if (exchange->want > 0) {
         plan_next_fetch(scheduler, exchange, fetched, more_queues);
     }
-    if (requeued) { /* requeued jobs are ready again */
+    if (made_jobs_ready) {
         scheduler->input.fetch.store_empty = false;
         scheduler->active->reuse_until_ms = 0; /* ask again which queues have work */
     }
 
     if (fetched > 0 && reveals_overdue_jobs(scheduler, exchange))
-        promote_before_starting(scheduler);
+        let_overdue_jobs_go_first(scheduler);
     else
         jobq__maintenance_reschedule(scheduler, exchange);
 }
@@ -400,7 +410,8 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
 
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
-    const int rc = scheduler->active->is_watching ? select_queues(scheduler, want) : 0;
+    const bool ignores_idle_queues = scheduler->active->is_watching;
+    const int rc = ignores_idle_queues ? select_queues(scheduler, want) : 0;
 
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc)
                   : settle_and_fetch(scheduler, want, want_rescued);

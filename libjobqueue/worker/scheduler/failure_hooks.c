@@ -44,11 +44,12 @@ int jobq__hooks_init(jobq__scheduler *scheduler)
 {
     const size_t n = scheduler->worker->queue_count;
 
-    scheduler->hooks->queues = jobq__zalloc((n + 1) * sizeof(*scheduler->hooks->queues));
-    scheduler->hooks->watched = jobq__zalloc(2 * (n + 1) * sizeof(*scheduler->hooks->watched));
+    scheduler->hooks->queues = jobq__zalloc(n * sizeof(*scheduler->hooks->queues));
+    scheduler->hooks->watched = jobq__zalloc(2 * n * sizeof(*scheduler->hooks->watched));
     if (!scheduler->hooks->queues || !scheduler->hooks->watched)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++) {
+        /* The name of a hook queue is that of its queue, with a prefix of one byte. */
         char *name = jobq__alloc(scheduler->queues[i].n + 1);
 
         if (!name)
@@ -156,17 +157,22 @@ void jobq__hooks_recover(jobq__scheduler *scheduler)
     expect_retry(scheduler, JOBQ__HOOK_LAST_RETRY_MS);
 }
 
-/* Called after a poll at or past the time when a hook's retry was due. If the store has due delayed
- * jobs that maintenance has not yet made ready (promotion_due), the retry may be one of them, so
- * keep polling for up to PROMOTION_MAX_MS. Otherwise stop waiting for it. */
-static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool promotion_due)
+/* Called after a poll at or past the time when a hook's retry was due. If maintenance is late, the
+ * hook may still be delayed, so the worker keeps polling for up to PROMOTION_MAX_MS. */
+static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool is_maintenance_late)
 {
-    if (promotion_due && scheduler->hooks->give_up_ms == 0)
-        scheduler->hooks->give_up_ms = scheduler->now_ms + PROMOTION_MAX_MS;
-    if (promotion_due && scheduler->now_ms < scheduler->hooks->give_up_ms)
-        scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
+    jobq__hooks *state = scheduler->hooks;
+
+    if (!is_maintenance_late) {
+        state->is_awaiting_retry = false;
+        return;
+    }
+    if (state->give_up_ms == 0)
+        state->give_up_ms = scheduler->now_ms + PROMOTION_MAX_MS;
+    if (scheduler->now_ms < state->give_up_ms)
+        state->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else
-        scheduler->hooks->is_awaiting_retry = false;
+        state->is_awaiting_retry = false;
 }
 
 /* Decides whether and when to poll again. `exchange` is the store call of the poll that has just
@@ -174,7 +180,8 @@ static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool promotio
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
-    const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
+    const bool is_maintenance_late =
+        exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
     /* consume_timer resets retry_due_ms when that time comes. */
     const bool retry_is_due =
         scheduler->hooks->is_awaiting_retry && scheduler->hooks->retry_due_ms == 0;
@@ -184,7 +191,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
     if (exchange->ready_jobs_locked) /* the fetch may have missed a hook because of a lock */
         jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
     else if (retry_is_due)
-        continue_or_end_retry_wait(scheduler, promotion_due);
+        continue_or_end_retry_wait(scheduler, is_maintenance_late);
 }
 
 /* ---- updating the scheduler's flags ---------------------------------------------------------- */
@@ -204,7 +211,9 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
  * whether one of those jobs will get a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; scheduler->jobs->ran_count > 0 && i < scheduler->child_count; i++)
+    if (scheduler->jobs->ran_count <= 0) /* none of the worker's current jobs has run yet */
+        return false;
+    for (size_t i = 0; i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first; inflight;
              inflight = inflight->next)
             if (inflight->awaits_exit && will_need_hook(scheduler, inflight))
@@ -250,6 +259,7 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
         input->hooks.should_fetch = true;
     if (consume_timer(scheduler, &scheduler->hooks->retry_due_ms))
         input->hooks.should_fetch = true;
+    /* poll_again_ms has precedence, because it is never more than POLL_AGAIN_MS away. */
     input->hooks.poll_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
                                                               : scheduler->hooks->retry_due_ms;
     if (!input->hooks.should_fetch && scheduler->jobs->hook_count == 0 &&

@@ -8,6 +8,8 @@
  * An "inline" worker runs handlers itself. Any other worker has child processes for that, a master
  * process that supervises them, and a dispatcher process that runs this code. They share memory:
  * child->slot for each child, and control_block for the whole worker.
+ *
+ * `current` is the job that an inline worker is running or about to run, and otherwise NULL.
  */
 #include "worker/scheduler/heartbeat.h"
 
@@ -127,10 +129,11 @@ static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_sta
 /* The master updates master_alive_ms in each iteration of its loop. */
 static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 {
+    const bool has_master = scheduler->children != NULL;
     const int64_t age_ms =
         scheduler->now_ms - atomic_load(&scheduler->control_block->master_alive_ms);
 
-    return scheduler->children && age_ms > MIN_UNRESPONSIVE_MS &&
+    return has_master && age_ms > MIN_UNRESPONSIVE_MS &&
            age_ms > scheduler->settings->lease_ms / RENEWALS_PER_LEASE;
 }
 
@@ -174,18 +177,18 @@ static void mark_all_jobs_lost(jobq__scheduler *scheduler)
             jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
 }
 
-/* An outage starts when a store call fails, and makes the worker back off (outage.h). Returns
- * whether there is one in which a call other than a renewal has failed. */
-static bool have_other_calls_failed(const jobq__scheduler *scheduler)
+/* An outage starts when a store call fails, and makes the worker back off (outage.h). Returns true
+ * if there is no outage, or if only renewals have failed in it. */
+static bool other_calls_work(const jobq__scheduler *scheduler)
 {
-    return scheduler->input.outage.failures != 0 && !scheduler->outage->renewals_only;
+    return scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only;
 }
 
 static void record_failed_renewal(jobq__scheduler *scheduler, int rc)
 {
-    const bool renewals_only = !have_other_calls_failed(scheduler);
+    const bool renewals_only = other_calls_work(scheduler);
 
-    jobq__outage_record_failure(scheduler, rc);
+    jobq__outage_record_failure(scheduler, rc); /* clears renewals_only */
     scheduler->outage->renewals_only = renewals_only;
     scheduler->input.outage.renewals_succeed = false; /* the next renewal waits for the backoff */
 }
@@ -195,11 +198,11 @@ static void record_failed_renewal(jobq__scheduler *scheduler, int rc)
  * expire. */
 static void record_successful_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
-    if (have_other_calls_failed(scheduler)) {
+    if (other_calls_work(scheduler)) {
+        jobq__outage_record_success(scheduler, store_ms);
+    } else {
         jobq__scheduler_set_clock(scheduler, store_ms);
         scheduler->input.outage.renewals_succeed = true;
-    } else {
-        jobq__outage_record_success(scheduler, store_ms);
     }
 }
 
@@ -244,9 +247,8 @@ static void schedule_next_renewal(jobq__scheduler *scheduler)
         scheduler->now_ms + jobq__max(scheduler->input.lease_ms / RENEWALS_PER_LEASE, 1);
 }
 
-/* Renews the lease for lease_ms. `current` is the job that an inline worker is running or about to
- * run, or NULL. Returns 0, JOBQ_ELEASE if the store had no lease for the worker and has started a
- * new one, or the store's error. */
+/* Renews the lease for lease_ms. Returns 0, JOBQ_ELEASE if the store had no lease for the worker
+ * and has started a new one, or the store's error. */
 int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
                          const jobq__inflight *current)
 {

@@ -22,7 +22,9 @@ enum { TRIES = 3, FIRST_RETRY_MS = 1000 };
 /* A timeout of 0 is unlimited. */
 static int64_t longer_timeout(int64_t job_ms, int64_t worker_ms)
 {
-    return job_ms > 0 && (worker_ms == 0 || worker_ms > job_ms) ? worker_ms : job_ms;
+    if (job_ms <= 0)
+        return job_ms;
+    return worker_ms == 0 ? 0 : jobq__max(job_ms, worker_ms);
 }
 
 /* Turns `policy`, which has the options of the dead job, into the retry policy of its hook. */
@@ -34,7 +36,7 @@ void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *poli
     *policy = (jobq__policy){
         .tries = TRIES,
         .tries_given = true,
-        .unresolved = policy->unresolved,
+        .unresolved = policy->unresolved, /* the handler's options are yet to be looked up */
         .timeout_ms = timeout_ms,
         .timeout_grace_ms = policy->timeout_grace_ms,
         .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
@@ -42,8 +44,8 @@ void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *poli
 }
 
 /* Reads the hook's dead job into hook->dead_job, unless it is too large to pass to a child. Adds
- * its size to *bytes. Returns 0 or an error code. */
-static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_t *bytes)
+ * its size to *total_bytes. Returns 0 or an error code. */
+static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_t *total_bytes)
 {
     jobq_info *dead = NULL;
     jobq_slice packed;
@@ -55,7 +57,7 @@ static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_
         return rc;
     packed = jobq__info_pack(dead, &hook->fetch->batch.arena);
     jobq_info_free(dead);
-    *bytes += packed.n;
+    *total_bytes += packed.n;
     if (hook->record->body.n + packed.n <= scheduler->worker->shared.body_buffer_size)
         hook->dead_job = packed;
     return 0;
@@ -66,7 +68,7 @@ static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_
  * timeout. The children load the remaining jobs themselves. */
 void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 {
-    size_t bytes = 0;
+    size_t total_bytes = 0;
 
     if (!scheduler->children)
         return;
@@ -75,32 +77,34 @@ void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
         const bool needs_dead_job =
             inflight->delivery->is_hook_job && inflight->record && !inflight->dead_job.p;
 
-        bytes += inflight->dead_job.n; /* loaded by an earlier call */
-        if (needs_dead_job && bytes < JOBQ__PREFETCH_BYTES &&
-            load_dead_job(scheduler, inflight, &bytes) < 0) {
+        total_bytes += inflight->dead_job.n; /* loaded by an earlier call */
+        if (!needs_dead_job || total_bytes >= JOBQ__PREFETCH_BYTES)
+            continue;
+        if (load_dead_job(scheduler, inflight, &total_bytes) < 0) {
             jobq__error_clear();
             return;
         }
     }
 }
 
-/* A hook that would become a dead job is completed instead, and the store keeps no record of it. */
+/* A hook that would become a dead job is completed instead, and the store keeps no record of it.
+ * disposition.reason still says why it failed, which distinguishes it from a successful hook. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
     if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    inflight->disposition.op = JOBQ_OP_DONE; /* `reason` stays, for jobq__hooks_complete */
+    inflight->disposition.op = JOBQ_OP_DONE;
     inflight->disposition.keep_ms = 0;
     inflight->disposition.keep_tombstone = false;
 }
 
 static const char *dead_job_id(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    jobq__dead_job death = {0};
+    jobq__dead_job dead_job = {0};
 
     if (inflight->record &&
-        jobq__failure_hook_read(inflight->record->body, &scheduler->arena, &death))
-        return death.id.p;
+        jobq__failure_hook_read(inflight->record->body, &scheduler->arena, &dead_job))
+        return dead_job.id.p;
     return "(unknown id)";
 }
 

@@ -31,79 +31,72 @@ enum {
 };
 
 typedef struct jobq__inflight {
-    struct jobq__inflight *next, *prev;
-
-    /* ---- the job ---- */
+    /* ---- in every phase: the job and its state ---- */
 
     jobq__delivery *delivery; /* its id, name and counters; in shared memory, to survive a crash */
     /* The job as fetched, with its payload. NULL if it was inherited from a crashed dispatcher. */
     const jobq_record *record;
-    jobq__fetch_batch *fetch; /* owns `record` and `dead_job` */
-    /* If this job runs a `failed` callback: the encoded job that died. Empty if it was not
-     * loaded. */
+    /* If this job runs a `failed` callback: the encoded job that died, or empty if not loaded. */
     jobq_slice dead_job;
+    jobq__fetch_batch *fetch;           /* owns `record` and `dead_job` */
+    struct jobq__inflight *next, *prev; /* in the list of its phase (job_table.h) */
 
-    /* ---- the outcome of the attempt ---- */
-
-    jobq_outcome outcome;
-    int64_t delay_ms; /* the retry delay that the handler asked for, or -1 */
-    int64_t ran_us;   /* -1 if the handler did not run */
-    int64_t ended_mono_ms;
-    jobq_usage usage;
-
-    /* The encoded error and result. Each points either into the child's shared memory or to the
-     * heap copy in its own_* field. For a retry, see also jobq__inflight_revision. */
-    jobq_slice job_error;
-    char *own_job_error;
-    jobq_slice result_data;
-    char *own_result;
-    bool result_in_overflow; /* result_data occupies the child's buffer for large results */
-
-    /* ---- the handler's log and progress reports ---- */
-
-    jobq__job_log log;     /* owns its text */
-    bool progress_has_log; /* `progress` includes a copy of the log */
-    jobq__buf progress;    /* the latest report; the buffer is reused between jobs */
-    bool progress_dirty;   /* the job is running, and the report awaits the next periodic write */
-    bool final_progress_dirty; /* the job has ended before its last report was stored */
-
-    /* ---- settling ---- */
-
-    jobq__disposition disposition; /* what becomes of the job, such as done, retried or dead */
-    int status;                    /* the store's reply to the settlement: 0 or an error code */
-    uint8_t phase;                 /* JOBQ__INFLIGHT_* */
-    bool decided;                  /* `disposition` is final */
-    bool postponed;                /* the job was locked in the store, so settle it again later */
-    bool maybe_settled;            /* a store call failed, but may have settled the job */
-
-    /* Its child crashed while it ran other jobs too, so this job may not be the cause. */
-    bool had_concurrent_jobs;
-    /* The job has finished and its child is exiting. It is settled only after that exit, so that a
-     * retry cannot meet this attempt's locks or transactions. */
-    bool awaits_exit;
-    uint8_t cancel;    /* the request to cancel it, if any: JOBQ_CANCEL_* */
-    bool omit_details; /* the store rejected the error or result; settle without them */
-    bool lost;         /* the worker has lost its lease, so another worker may have the job */
-
-    /* ---- bookkeeping about the run ---- */
-
-    bool is_long_running;    /* it has run long enough to be described in a heartbeat */
+    uint8_t phase;           /* JOBQ__INFLIGHT_* */
+    uint8_t cancel;          /* the request to cancel it, if any: JOBQ_CANCEL_* */
+    bool lost;               /* the worker has lost its lease, so another worker may have the job */
     bool is_in_running_list; /* reported as started, so it counts as crashed if the worker dies */
-    bool start_logged;
-    bool ran; /* its handler ran: counts towards the worker's job limit */
-    /* Included in its child's count of unsettled jobs, which keeps the shared memory with the error
-     * and the result from being reused. */
-    bool counted_in_child;
-    /* The handler has asked for SQL that completes the job in the application's own transaction, so
-     * the job may be gone from the store already. */
-    bool has_done_statement;
 
-    /* ---- store writes that must precede the start (write_ahead.h) ---- */
+    /* ---- while PREFETCHED: store writes that must precede the start (write_ahead.h) ---- */
 
     bool has_room_in_child; /* a child keeps room for the job while it waits for such writes */
     /* Sets of JOBQ__WRITE_AHEAD_KEY (release the unique key) and _RATE (report the start to a rate
      * limit): the writes for the next store call, and those that the store has confirmed. */
     uint8_t writes_wanted, writes_done;
+
+    /* ---- from ASSIGNED on: what operators see of the running job (progress.h) ---- */
+
+    jobq__job_log log;         /* the lines that the handler has logged; owns its text */
+    jobq__buf progress;        /* the handler's latest report, such as "40 of 100" */
+    bool progress_has_log;     /* `progress` includes a copy of the log */
+    bool progress_dirty;       /* while ASSIGNED: `progress` awaits the next periodic write */
+    bool final_progress_dirty; /* while ENDED: `progress` must be stored with the outcome */
+    bool is_long_running;      /* it has run long enough to be described in a heartbeat */
+    bool start_logged;         /* the worker's own log has a line for its start */
+
+    /* ---- set when the attempt ends: what happened ---- */
+
+    jobq_outcome outcome; /* such as done, failed or timed out */
+    int64_t delay_ms;     /* the retry delay that the handler asked for, or -1 */
+    int64_t ran_us;       /* how long the handler ran, or -1 if it did not */
+    int64_t ended_mono_ms;
+    jobq_usage usage;         /* the resources that the handler used */
+    bool ran;                 /* the attempt counts towards the option max_jobs */
+    bool had_concurrent_jobs; /* its child crashed, but another job in it may be the cause */
+    /* The handler has asked for SQL that completes the job in the application's own transaction, so
+     * the job may be gone from the store already. */
+    bool has_done_statement;
+    /* The job's child is exiting. The job stays ASSIGNED until that exit, so that a retry cannot
+     * meet this attempt's locks or transactions. */
+    bool awaits_exit;
+
+    /* ---- set when the attempt ends: its encoded error and return value ---- */
+
+    /* Each points either into the child's shared memory or to its copy on the heap. */
+    jobq_slice job_error, result_data;
+    char *own_job_error, *own_result; /* those copies, or NULL */
+    bool counted_in_child;   /* in child->unsettled, which keeps the shared memory from reuse */
+    bool result_in_overflow; /* result_data occupies the child's buffer for large results */
+
+    /* ---- while ENDED: settling the job (settlement.h) ---- */
+
+    /* What the retry policy makes of the outcome. The outcome "failed", for example, becomes the
+     * disposition "retry in 10 s", or "dead" after the last try. */
+    jobq__disposition disposition;
+    int status;         /* the store's reply to the settlement: 0 or an error code */
+    bool decided;       /* `disposition` has been set */
+    bool postponed;     /* the job was locked in the store, so settle it again later */
+    bool maybe_settled; /* a store call failed, but may have settled the job */
+    bool omit_details;  /* the store rejected the error or result; settle without them */
 } jobq__inflight;
 
 /* ---- lists of jobs --------------------------------------------------------------------------- */

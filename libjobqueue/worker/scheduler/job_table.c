@@ -12,6 +12,7 @@
  * - inflight->record is the job as it was fetched. The records of one fetch share a block of
  *   memory, the "fetch batch" (inflight->fetch).
  * - child->slot is the shared memory through which its child receives jobs and returns results.
+ *   delivery->slot is the index of that child.
  *
  * The sections follow a job from its fetch to the freeing of its entry. The last two have helpers
  * for a single job and for fetch batches.
@@ -82,7 +83,7 @@ static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq_
 
 /* A job gets a serial number when it is sent to a child, which reports the result under that
  * number. Returns the job's place in the table that maps these numbers back to jobs. */
-static jobq__inflight **lookup_entry(jobq__child_state *child, const jobq__inflight *inflight)
+static jobq__inflight **place_by_number(jobq__child_state *child, const jobq__inflight *inflight)
 {
     return &child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY];
 }
@@ -144,7 +145,7 @@ void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->assigned_count++;
     if (!child)
         return;
-    *lookup_entry(child, inflight) = inflight;
+    *place_by_number(child, inflight) = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
 }
 
@@ -156,8 +157,8 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
     if (!child)
         return;
     jobq__inflight_list_remove(&child->assigned, inflight);
-    if (*lookup_entry(child, inflight) == inflight)
-        *lookup_entry(child, inflight) = NULL;
+    if (*place_by_number(child, inflight) == inflight)
+        *place_by_number(child, inflight) = NULL;
 }
 
 /* Makes an assigned job that has not started the first of the prefetched jobs again. */
@@ -182,12 +183,21 @@ void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
 /* Removes the job from the list and the counters of its current phase. */
 static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
+    const bool is_unfinished =
+        inflight->phase == JOBQ__INFLIGHT_PREFETCHED || inflight->phase == JOBQ__INFLIGHT_ASSIGNED;
+
+    if (inflight->delivery->is_hook_job && is_unfinished)
+        scheduler->input.hooks.unfinished--;
+
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__inflight_list_remove(&scheduler->jobs->prefetched, inflight);
-    else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
+    } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED) {
         remove_from_child(scheduler, inflight);
-    else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
+    } else if (inflight->phase == JOBQ__INFLIGHT_ENDED) {
         jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
+        if (inflight->counted_in_child) /* its result has occupied the child's slot until now */
+            scheduler->children[inflight->delivery->slot].unsettled--;
+    }
 
     /* The progress of running jobs is written periodically (progress_dirty). If the last report has
      * missed that write, it is stored together with the outcome instead (final_progress_dirty). */
@@ -196,12 +206,6 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
         inflight->final_progress_dirty = true;
         scheduler->jobs->progress_dirty_count--;
     }
-    if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
-                                            inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
-        scheduler->input.hooks.unfinished--;
-    /* The job's result no longer occupies its child's slot. */
-    if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
-        scheduler->children[inflight->delivery->slot].unsettled--;
 }
 
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome)
@@ -270,9 +274,10 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     leave_phase(scheduler, inflight);
-    /* The table counts the jobs that have each of these two flags. */
-    scheduler->jobs->postponed_count -= inflight->postponed;
-    scheduler->jobs->hook_count -= inflight->delivery->is_hook_job;
+    if (inflight->postponed)
+        scheduler->jobs->postponed_count--;
+    if (inflight->delivery->is_hook_job)
+        scheduler->jobs->hook_count--;
     if (inflight->is_in_running_list)
         scheduler->jobs->running_list_changed = true; /* the store still lists it as running */
     if (inflight->ran) {                              /* see jobq__jobs_count_run */
@@ -335,13 +340,17 @@ void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *infli
  * application's own transaction. While the job runs, only its child's shared memory shows that. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    const jobq__slot *slot =
-        scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
-    const uint32_t used = slot ? atomic_load_explicit(&slot->runs_used, memory_order_acquire) : 0;
+    const jobq__child_state *child = child_of(scheduler, inflight);
+    const jobq__slot *slot = child ? child->slot : NULL;
+    uint32_t run_count;
+
+    if (!slot)
+        return inflight->has_done_statement;
 
     /* A child may run several jobs at once, each with a "run" entry in the slot. A handler that
      * asks for the statement writes its job's delivery number there. */
-    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
+    run_count = atomic_load_explicit(&slot->runs_used, memory_order_acquire);
+    for (uint32_t i = 0; i < run_count && i < scheduler->worker->shared.concurrency; i++)
         if (atomic_load(&jobq__slot_run(slot, i)->done_statement_delivery) ==
             inflight->delivery->number)
             return true;

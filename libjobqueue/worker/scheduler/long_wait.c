@@ -32,7 +32,7 @@ int jobq__long_wait_init(jobq__scheduler *scheduler)
     jobq__long_wait *state = scheduler->long_wait;
 
     state->pass_started_ms = scheduler->now_ms;
-    state->queues = jobq__zalloc((scheduler->worker->queue_count + 1) * sizeof(*state->queues));
+    state->queues = jobq__zalloc(scheduler->worker->queue_count * sizeof(*state->queues));
     return state->queues ? 0 : jobq__error_nomem();
 }
 
@@ -52,6 +52,13 @@ static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t interval_ms)
     const int64_t reported_ms = jobq__decode_int(&in);
 
     return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - interval_ms;
+}
+
+/* Writes the store's current time under `key`, with a checksum ("sealed"). */
+static void put_report_time(jobq__txn *txn, jobq_slice key)
+{
+    jobq__encode_int(jobq__txn_encoder(txn), txn->last_read_ms);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 /* Updates the stored time of the queue's last report if a new one is due, and then sets
@@ -74,10 +81,8 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue, bool *clai
         const bool due =
             is_report_due(&txn, key, PERIODS_PER_REPORT * scheduler->settings->long_wait_ms);
 
-        if (due) {
-            jobq__encode_int(jobq__txn_encoder(&txn), txn.last_read_ms);
-            jobq__txn_put(&txn, key, jobq__txn_sealed(&txn));
-        }
+        if (due)
+            put_report_time(&txn, key);
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         rc = jobq__txn_commit(&txn);
         *claimed_out = due && rc >= 0 && rc != JOBQ_COMMIT_CLAIM_LOST;
@@ -130,15 +135,16 @@ static int report_if_long_wait(jobq__scheduler *scheduler, size_t i)
 static void update_spare_child_request(jobq__scheduler *scheduler)
 {
     int64_t *since_ms = &scheduler->long_wait->undelivered_since_ms;
-    bool needed;
+    uint32_t spare_count = 0;
 
     if (!scheduler->events->first)
         *since_ms = 0;
-    needed = *since_ms && scheduler->now_ms - *since_ms >= SPARE_CHILD_AFTER_MS;
+    if (*since_ms && scheduler->now_ms - *since_ms >= SPARE_CHILD_AFTER_MS)
+        spare_count = 1;
     if (!scheduler->children ||
-        atomic_load(&scheduler->control_block->spare_children) == (uint32_t)needed)
+        atomic_load(&scheduler->control_block->spare_children) == spare_count)
         return;
-    atomic_store(&scheduler->control_block->spare_children, needed);
+    atomic_store(&scheduler->control_block->spare_children, spare_count);
     jobq__wake_master(&scheduler->worker->shared);
 }
 
@@ -163,35 +169,39 @@ static void silence_paused_queues(jobq__scheduler *scheduler)
 static int continue_pass(jobq__scheduler *scheduler)
 {
     jobq__long_wait *state = scheduler->long_wait;
-    int rc = 0;
+    int checked = 0;
 
-    for (int checked = 0; state->unchecked_queues > 0 && checked < QUEUES_PER_TICK && rc >= 0;) {
-        const size_t i = scheduler->worker->queue_count - state->unchecked_queues--;
+    while (state->unchecked_queues > 0 && checked < QUEUES_PER_TICK) {
+        const size_t i = scheduler->worker->queue_count - state->unchecked_queues;
+        int rc;
 
-        if (jobq__active_contains(scheduler, i)) {
-            rc = report_if_long_wait(scheduler, i);
-            checked++;
-        } else {
+        state->unchecked_queues--;
+        if (!jobq__active_contains(scheduler, i)) {
             state->queues[i].runnable_since_ms = 0;
+            continue;
         }
+        rc = report_if_long_wait(scheduler, i);
+        if (rc < 0) {
+            state->unchecked_queues = 0; /* abandon this pass */
+            return rc;
+        }
+        checked++;
     }
-    if (rc < 0)
-        state->unchecked_queues = 0;
-    return rc;
+    return 0;
 }
 
 void jobq__long_wait_tick(jobq__scheduler *scheduler)
 {
-    const int64_t period_ms = scheduler->settings->long_wait_ms,
-                  elapsed_ms = scheduler->now_ms - scheduler->long_wait->pass_started_ms;
+    const int64_t period_ms = scheduler->settings->long_wait_ms;
+    const int64_t elapsed_ms = scheduler->now_ms - scheduler->long_wait->pass_started_ms;
     int rc;
 
     if (period_ms == 0 || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
     update_spare_child_request(scheduler);
     silence_paused_queues(scheduler);
-    if (scheduler->long_wait->unchecked_queues == 0) {
-        if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
+    if (scheduler->long_wait->unchecked_queues == 0) { /* between two passes */
+        if (elapsed_ms < jobq__min(period_ms / CHECKS_PER_PERIOD, CHECK_INTERVAL_MAX_MS))
             return;
         scheduler->long_wait->pass_started_ms = scheduler->now_ms;
         scheduler->long_wait->unchecked_queues = scheduler->worker->queue_count;

@@ -27,14 +27,13 @@ enum {
  * does not include its lease. */
 static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
 {
-    int64_t latest = scheduler->now_ms + scheduler->input.lease_ms;
-    int64_t at = next_due_ms
-                     ? scheduler->now_ms + (next_due_ms - jobq__scheduler_store_now(scheduler))
-                     : latest;
+    const int64_t earliest_ms = jobq__max(scheduler->maintenance->not_before_ms, JOBQ__DUE_NOW);
+    const int64_t latest_ms = scheduler->now_ms + scheduler->input.lease_ms;
+    int64_t at_ms = latest_ms;
 
-    if (at < scheduler->maintenance->not_before_ms)
-        at = scheduler->maintenance->not_before_ms;
-    scheduler->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at, JOBQ__DUE_NOW), latest);
+    if (next_due_ms) /* convert it to the monotonic clock */
+        at_ms = scheduler->now_ms + (next_due_ms - jobq__scheduler_store_now(scheduler));
+    scheduler->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at_ms, earliest_ms), latest_ms);
 }
 
 /* Whether a fetch has left out a queue that the worker serves. It may have asked for jobs from only
@@ -50,13 +49,13 @@ static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exch
  * incomplete reply may bring maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    const int64_t before_ms = scheduler->input.deadlines.maintain_at_ms;
+    const int64_t planned_ms = scheduler->input.deadlines.maintain_at_ms;
     const bool is_incomplete =
         has_skipped_queues(scheduler, exchange) || scheduler->input.outage.rescue_deferred;
 
     schedule_next_run(scheduler, exchange->next_due_ms);
-    if (is_incomplete && before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
-        scheduler->input.deadlines.maintain_at_ms = before_ms;
+    if (is_incomplete && planned_ms && planned_ms < scheduler->input.deadlines.maintain_at_ms)
+        scheduler->input.deadlines.maintain_at_ms = planned_ms;
 }
 
 /* Sets *allowed if this maintenance run may rescue jobs. The store's clock is read first, which
@@ -99,6 +98,7 @@ static void schedule_after_run(jobq__scheduler *scheduler, const jobq_maintenanc
 
     scheduler->maintenance->not_before_ms =
         result->handled > 0 ? 0 : scheduler->now_ms + IDLE_PAUSE_MS;
+    /* A run that has left `more` work is followed by another at once. */
     schedule_next_run(scheduler, result->more ? result->now_ms : result->next_due_ms);
     if (scheduler->input.outage.rescue_deferred &&
         scheduler->input.deadlines.maintain_at_ms > rescue_check_ms)
@@ -116,14 +116,18 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
                                .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = decide_rescue(scheduler, &params.allow_rescue);
 
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (rc < 0) {
+        jobq__outage_record_failure(scheduler, rc);
+        return 0;
+    }
+
     /* A crashed job gets a history entry. Only the driver knows the dead worker's id, so it builds
      * the entry as head + id + tail. */
     jobq__crash_entry_init(&crash_entry, jobq__scheduler_store_now(scheduler));
     params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
     params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if (rc == 0)
-        rc = jobq__store_maintain(scheduler->store, &params);
+    rc = jobq__store_maintain(scheduler->store, &params);
     if (rc < 0) {
         jobq__outage_record_failure(scheduler, rc);
         return 0;

@@ -40,14 +40,15 @@ static void give_up(jobq__policy_input *input)
 static void stop_on_fatal_error(jobq__scheduler *scheduler)
 {
     jobq__outage *outage = scheduler->outage;
-    const bool is_fatal = jobq_error_is_fatal(jobq_error_last());
 
-    /* An error that is not fatal resets fatal_since_ms, so only an unbroken series of fatal errors
-     * can reach the lease period below. */
-    if (!is_fatal || scheduler->input.outage.failures == 1)
+    if (!jobq_error_is_fatal(jobq_error_last())) {
+        outage->fatal_since_ms = scheduler->now_ms; /* the lease period starts again */
+        return;
+    }
+    if (scheduler->input.outage.failures == 1)
         outage->fatal_since_ms = scheduler->now_ms;
 
-    if (is_fatal && !outage->ever_connected) {
+    if (!outage->ever_connected) {
         outage->exit_code = JOBQ__EXIT_BAD_CONFIGURATION;
         give_up(&scheduler->input);
     } else if (scheduler->now_ms - outage->fatal_since_ms >= scheduler->input.lease_ms) {

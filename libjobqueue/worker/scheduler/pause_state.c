@@ -59,6 +59,8 @@ void jobq__pause_state_free(jobq__pause_state *pauses)
     jobq__free(pauses->paused);
 }
 
+/* Copies what concerns this worker from `stored`, the store's list of all pauses. A worker with the
+ * option `force` ignores a global pause. */
 void jobq__pause_state_load(jobq__scheduler *scheduler, const jobq_pause *stored)
 {
     jobq__pause_state *pauses = scheduler->pauses;
@@ -69,6 +71,8 @@ void jobq__pause_state_load(jobq__scheduler *scheduler, const jobq_pause *stored
                               /* ignore_global */ scheduler->settings->force);
     pauses->requests = jobq__worker_requests_of(stored, scheduler->id.p);
 }
+
+/* ---- giving back the jobs of paused queues --------------------------------------------------- */
 
 /* Whether a pause applies to a job that this worker has fetched. */
 static bool is_job_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -81,7 +85,8 @@ static bool is_job_paused(const jobq__scheduler *scheduler, const jobq__inflight
     return scheduler->pauses->is_worker_paused;
 }
 
-/* Moves the paused jobs that child processes have not started back to the prefetched jobs. */
+/* Moves the paused jobs that child processes have not started back to the prefetched jobs. Each
+ * goes to the front of that list, so starting with the last one preserves their order. */
 static void take_back_paused_jobs(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight, *previous;
@@ -106,6 +111,8 @@ static void requeue_paused_jobs(jobq__scheduler *scheduler)
             jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }
+
+/* ---- beginning and ending pauses ------------------------------------------------------------- */
 
 static void report_queue_change(jobq__scheduler *scheduler, jobq_slice queue, bool paused)
 {
@@ -188,11 +195,13 @@ static pause_change update_worker_pause(jobq__scheduler *scheduler, bool should_
     return change;
 }
 
+/* Applies the pauses that have begun or ended by now. `reports` says which kinds to log. */
 void jobq__pause_state_apply(jobq__scheduler *scheduler, jobq__pause_reports reports)
 {
     const pause_change worker_change = update_worker_pause(scheduler, reports.worker);
     /* A pause of the whole worker is reported once, and not again for each queue. */
     const bool should_report_queues = reports.queues && worker_change == PAUSE_UNCHANGED;
+    /* There are two passes, so that all resumed queues are reported before the paused ones. */
     const bool ended = update_queue_pauses(scheduler, PAUSE_ENDED, should_report_queues);
     const bool begun = update_queue_pauses(scheduler, PAUSE_BEGUN, should_report_queues) ||
                        worker_change == PAUSE_BEGUN;
@@ -206,6 +215,8 @@ void jobq__pause_state_apply(jobq__scheduler *scheduler, jobq__pause_reports rep
     if (begun)
         requeue_paused_jobs(scheduler);
 }
+
+/* ---- the stop message ------------------------------------------------------------------------ */
 
 /* Appends `head` and the paused (or unpaused) queues, and returns their number. */
 static size_t append_queue_names(const jobq__scheduler *scheduler, jobq__buf *text,
@@ -233,7 +244,7 @@ void jobq__pause_state_describe(const jobq__scheduler *scheduler, char *out, siz
     if (scheduler->input.fetch.vetoed)
         n += append_queue_names(scheduler, &text,
                                 n ? "; vetoed: " : " (vetoed: ", /* paused */ false);
-    if (n && !text.failed && text.n + 2 > size) {
+    if (n && !text.failed && text.n + sizeof(")") > size) {
         text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
         jobq__buf_adds(&text, "...");
     }

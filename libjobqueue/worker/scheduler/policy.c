@@ -18,12 +18,12 @@
 #include "worker/ipc/control_block.h"
 
 enum {
-    MAX_ACTIVE_WAIT_MS = 50 /* while jobs are in flight */,
+    MAX_ACTIVE_WAIT_MS = 50, /* while jobs are in flight */
     MAX_IDLE_WAIT_MS = 10000,
     BACKOFF_FIRST_MS = 1000,
     BACKOFF_MAX_MS = 2000,
-    REQUEUE_TIMEOUT_MS = 5000 /* at shutdown in an outage, with no results to lose */,
-    HOOKS_PER_FETCH = 32 /* each needs a further call, which reads its dead job */
+    REQUEUE_TIMEOUT_MS = 5000, /* at shutdown in an outage, with no results to lose */
+    HOOKS_PER_FETCH = 32       /* each needs a further call, which reads its dead job */
 };
 
 /* ---- the worker's state ---------------------------------------------------------------------- */
@@ -194,6 +194,7 @@ static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
         out->stop_reason = JOBQ__STOP_MAX_TIME;
         out->stop_number = (input->now_ms - input->limits.started_ms) / 1000;
     } else if (input->limits.recycle_reason && input->jobs.assigned == 0) {
+        /* A child has reached a limit at which the whole worker is replaced. */
         out->stop_reason = input->limits.recycle_reason;
     } else if (ran_out_of_jobs(input)) {
         out->stop_reason = JOBQ__STOP_EMPTY;
@@ -300,7 +301,7 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
     } else if (wants_jobs || has_due_settlements(input) || probes_store ||
                has_due_job_updates(input)) {
         out->exchange = true;
-        out->want = job_count;
+        out->want = job_count; /* even if the queues seem empty, since the call is made anyway */
     }
 }
 
@@ -376,10 +377,10 @@ static bool may_abandon_results(const jobq__policy_input *input)
     return input->control.stop_requested || input->limits.max_reserve_failures > 0;
 }
 
-/* Whether an outage or a lock keeps the worker from storing outcomes. */
-static bool cannot_settle(const jobq__policy_input *input)
+/* Whether the worker can store outcomes, which an outage or a database lock prevents. */
+static bool can_settle(const jobq__policy_input *input)
 {
-    return in_outage(input) || input->jobs.postponed > 0;
+    return !in_outage(input) && input->jobs.postponed == 0;
 }
 
 /* Decides whether a stopping worker can exit. If it cannot store its job results, it keeps trying
@@ -393,15 +394,16 @@ static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
 
     if (!is_stopping(input) || input->jobs.assigned > 0)
         return;
-    if (cannot_settle(input) && input->jobs.unsaved_results > 0)
-        out->give_up = may_abandon_results(input) && idle_ms >= input->lease_ms;
-    else if (cannot_settle(input))
+
+    if (can_settle(input)) {
+        out->finished = input->jobs.unsettled == 0 && input->jobs.prefetched == 0;
+    } else if (input->jobs.unsaved_results == 0) {
         out->finished =
             over_max_failures(input) || idle_ms >= REQUEUE_TIMEOUT_MS || !has_reservations(input);
-    else
-        out->finished = input->jobs.unsettled == 0 && input->jobs.prefetched == 0;
-    if (out->give_up)
+    } else if (may_abandon_results(input) && idle_ms >= input->lease_ms) {
+        out->give_up = true; /* discard the results, which lets a later iteration finish */
         out->exit_code = 1;
+    }
 }
 
 /* ---- how long to sleep ----------------------------------------------------------------------- */
@@ -424,12 +426,13 @@ static bool has_action(const jobq__actions *out)
 /* Limits the wait to the time when the next store call is due. */
 static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 {
-    if (is_backing_off(input))
-        wake_by(wait, input, input->outage.retry_at_ms);
     if (may_renew(input))
         wake_by(wait, input, input->deadlines.renew_at_ms);
-    if (is_backing_off(input))
+    if (is_backing_off(input)) {
+        wake_by(wait, input, input->outage.retry_at_ms);
         return;
+    }
+
     if (!is_stopping(input)) {
         wake_by(wait, input, input->deadlines.maintain_at_ms);
         wake_by(wait, input, input->hooks.poll_at_ms);
@@ -451,12 +454,14 @@ static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 /* Limits the wait to the time when a stopping worker gives up on the store. */
 static void wake_for_exit(const jobq__policy_input *input, int64_t *wait)
 {
-    if (input->jobs.unsaved_results > 0 && !may_abandon_results(input))
+    const int64_t idle_since_ms = input->control.idle_since_ms;
+
+    if (!is_stopping(input) || can_settle(input) || idle_since_ms <= 0)
         return;
-    if (is_stopping(input) && cannot_settle(input) && input->control.idle_since_ms > 0)
-        wake_by(wait, input,
-                input->control.idle_since_ms +
-                    (input->jobs.unsaved_results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
+    if (input->jobs.unsaved_results == 0)
+        wake_by(wait, input, idle_since_ms + REQUEUE_TIMEOUT_MS);
+    else if (may_abandon_results(input))
+        wake_by(wait, input, idle_since_ms + input->lease_ms);
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */

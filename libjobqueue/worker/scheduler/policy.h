@@ -59,10 +59,11 @@ typedef struct {
         int64_t rest_until_ms;      /* end of the pause between jobs (the option `rest`) */
         bool vetoed;                /* `looping` event listeners refuse new jobs in every child */
         bool no_room;               /* postponed jobs have filled the worker's table of jobs */
-        bool round_pending;         /* a due round (see round_at_ms) may yet make jobs ready */
-        bool store_empty;           /* the last fetch exhausted the queues */
-        bool ready_jobs_locked;     /* the last fetch skipped locked jobs */
-        bool may_have_jobs;         /* jobs may have become ready since the last fetch */
+
+        bool round_pending;     /* a due round (see round_at_ms) may yet make jobs ready */
+        bool store_empty;       /* the last fetch exhausted the queues */
+        bool ready_jobs_locked; /* the last fetch skipped locked jobs */
+        bool may_have_jobs;     /* jobs may have become ready since the last fetch */
     } fetch;
 
     /* Failed store calls (outage.h) and their consequences. */
@@ -93,21 +94,26 @@ typedef struct {
         uint32_t stop;         /* the stage of the shutdown: JOBQ__SHUTDOWN_* */
         bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
         int64_t idle_since_ms; /* since when a stopping worker's children have had no jobs */
-        bool paused;           /* the worker itself is paused */
-        bool paused_by_id;     /* the pause names this worker, so a new one would not be paused */
-        bool all_paused;       /* all of its queues are paused */
         bool restart;          /* a restart was requested */
-        int64_t read_at_ms;    /* if the store is known to have new requests: when to read them */
-        int64_t poll_at_ms;    /* when to ask the store whether it has any */
-        int64_t pause_end_ms;  /* when the next pause expires */
+
+        bool paused; /* by a signal, or because the worker is about to be replaced */
+        /* The pauses that an operator has requested through the store: */
+        bool all_paused;      /* they cover all of the worker's queues */
+        bool paused_by_id;    /* one names this worker, so a new worker would not be paused */
+        int64_t pause_end_ms; /* when the next one expires */
+
+        int64_t poll_at_ms; /* when to ask the store whether it has new requests */
+        int64_t read_at_ms; /* if it is known to have some: when to read them */
     } control;
 
     /* When periodic work is due. */
     struct {
-        /* When to renew the lease, run maintenance, store the progress of running jobs, flush the
-         * metrics, and measure the lengths of the queues. */
-        int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms, backlogs_at_ms;
-        int64_t resend_at_ms; /* when to try again to settle jobs.postponed */
+        int64_t renew_at_ms;    /* when to renew the lease; here 0 means now */
+        int64_t maintain_at_ms; /* when to make due jobs ready and look for dead workers */
+        int64_t progress_at_ms; /* when to store the progress of running jobs */
+        int64_t metrics_at_ms;  /* when to write the buffered metrics */
+        int64_t backlogs_at_ms; /* when to measure the lengths of the queues */
+        int64_t resend_at_ms;   /* when to try again to settle jobs.postponed */
         /* When to run the next "round" of background work, which fires schedules, advances batches
          * and applies rate and concurrency limits (rounds.h). */
         int64_t round_at_ms;

@@ -64,7 +64,8 @@ static void read_control_block(jobq__scheduler *scheduler)
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
     /* A child process has reached a limit at which it is replaced ("recycled"), and the option
-     * recycle_scope says to replace the other processes with it. */
+     * recycle_scope says to replace the other processes with it. With the scope "command", the
+     * worker stops as it does for a restart request. */
     if (atomic_load(&scheduler->control_block->should_recycle))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
@@ -109,18 +110,22 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__hooks_update_input(scheduler); /* the `failed` callbacks of dead jobs */
     read_control_block(scheduler);
 
+    /* A job that has run moves from ran_count to jobs_run when its outcome is stored. */
     input->jobs.total_run =
         atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran_count;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned_count;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
+    input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
+
+    /* What else the worker has to do, and when. */
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
     input->outage.in_doubt = scheduler->reconcile->needed; /* a store reply was lost */
     jobq__control_update_input(scheduler); /* the pause, restart and cancel requests in the store */
-    jobq__rounds_update_input(scheduler);
+    jobq__rounds_update_input(scheduler);  /* schedules, batches and limits */
     jobq__progress_set_deadline(scheduler);
-    input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
+
     count_unsettled_jobs(scheduler);
     update_idle_times(input);
 }

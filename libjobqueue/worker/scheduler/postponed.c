@@ -40,7 +40,8 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
     jobq__delivery *delivery = inflight->delivery;
 
     /* The handler may have asked for a retry with a new payload (a revision). A crash would lose
-     * that payload, so STOPPED makes the new dispatcher repeat the attempt instead. */
+     * that payload, so the job is saved as STOPPED: a new dispatcher requeues it as after a
+     * shutdown, and the attempt is repeated. */
     delivery->postponed.outcome =
         jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
     delivery->postponed.delay_ms = inflight->delay_ms;
@@ -74,6 +75,7 @@ void jobq__postponed_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
         move_result_out_of_child(scheduler, inflight);
 }
 
+/* Whether the next store call should include the job's settlement. */
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
@@ -101,6 +103,7 @@ void jobq__postponed_schedule_resend(jobq__scheduler *scheduler, bool resent)
     }
 }
 
+/* Postpones a job whose row is locked, and logs a lock that lasts. */
 void jobq__postponed_add_locked(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__postponed_add(scheduler, inflight);

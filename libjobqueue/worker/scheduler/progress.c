@@ -50,35 +50,56 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = false;
 }
 
+/* A child may run several jobs at once, each with a "run" entry in its slot. Returns how many
+ * entries to read. */
+static uint32_t count_runs(const jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
+
+    return (uint32_t)jobq__min(used, scheduler->worker->shared.concurrency);
+}
+
+static void copy_logs(jobq__scheduler *scheduler, const jobq__child_state *child, bool child_died)
+{
+    const uint32_t run_count = count_runs(scheduler, child);
+
+    for (uint32_t i = 0; i < run_count; i++) {
+        jobq__inflight *changed = jobq__running_log_read(scheduler, child, i, child_died);
+
+        if (changed)
+            set_dirty(scheduler, changed);
+    }
+}
+
+static void copy_reports(jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    const uint32_t run_count = count_runs(scheduler, child);
+    char report[JOBQ__PROGRESS_SIZE];
+
+    for (uint32_t i = 0; i < run_count; i++) {
+        uint64_t job_number = 0;
+        const size_t size = jobq__slot_read_progress(child->slot, i, &job_number, report);
+        jobq__inflight *inflight = size ? jobq__child_find_assigned(child, job_number) : NULL;
+
+        if (inflight)
+            jobq__progress_record(scheduler, inflight, report, size);
+    }
+}
+
 /* Copies the new logs and progress reports of the child's jobs. A report that the child is still
  * writing is picked up by the next call. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t updates = atomic_load(&child->slot->progress_updates);
-    const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
     const bool child_died = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
-    char bytes[JOBQ__PROGRESS_SIZE];
 
     if (child_died || scheduler->now_ms - child->logs_read_ms >= JOBQ__RUNNING_LOG_INTERVAL_MS) {
         child->logs_read_ms = scheduler->now_ms;
-        for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
-            jobq__inflight *changed = jobq__running_log_read(scheduler, child, i, child_died);
-
-            if (changed)
-                set_dirty(scheduler, changed);
-        }
+        copy_logs(scheduler, child, child_died);
     }
-
-    if (updates == child->progress_updates)
-        return;
-    child->progress_updates = updates;
-    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
-        uint64_t number = 0;
-        const size_t n = jobq__slot_read_progress(child->slot, i, &number, bytes);
-        jobq__inflight *inflight = n ? jobq__child_find_assigned(child, number) : NULL;
-
-        if (inflight)
-            jobq__progress_record(scheduler, inflight, bytes, n);
+    if (updates != child->progress_updates) {
+        child->progress_updates = updates;
+        copy_reports(scheduler, child);
     }
 }
 
@@ -91,23 +112,20 @@ static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *infligh
     return inflight->progress.n > 0;
 }
 
-/* Appends the dirty progress to the n settlements so far, and returns the new count. */
-static size_t add_progress(jobq__scheduler *scheduler, size_t n)
+/* If a write is due, appends the dirty progress to the next exchange's list of writes
+ * (scheduler->settlements), which has n entries so far. Returns the new number of entries. */
+size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n)
 {
+    if (scheduler->jobs->progress_dirty_count == 0 ||
+        scheduler->now_ms - scheduler->progress->stored_ms < PROGRESS_INTERVAL_MS)
+        return n;
+
     scheduler->progress->stored_ms = scheduler->now_ms;
     for (size_t i = 0; i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first;
              inflight && n < scheduler->settlements->max; inflight = inflight->next)
             if (inflight->progress_dirty && prepare_progress(scheduler, inflight))
                 jobq__settlement_set_update(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
-    return n;
-}
-
-size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n)
-{
-    if (scheduler->jobs->progress_dirty_count > 0 &&
-        scheduler->now_ms - scheduler->progress->stored_ms >= PROGRESS_INTERVAL_MS)
-        n = add_progress(scheduler, n);
     return n;
 }
 
@@ -119,7 +137,8 @@ void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inf
     if (result != JOBQ_ELEASE)
         return;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
-    /* The job is no longer reserved. That is expected if its done statement has completed it. */
+    /* The job is no longer reserved. That is expected if the handler has completed it in the
+     * application's own transaction, with a "done statement". */
     if (!jobq__jobs_has_done_statement(scheduler, inflight))
         jobq__jobs_lose_lease(scheduler, inflight);
 }

@@ -40,7 +40,7 @@ static bool has_idle_child(const jobq__scheduler *scheduler)
 }
 
 /* Returns the wait of the queue's first ready job, 0 if there is none, or an error code. */
-static int64_t check_ready_jobs(jobq__scheduler *scheduler, jobq_slice queue)
+static int64_t ready_wait_ms(jobq__scheduler *scheduler, jobq_slice queue)
 {
     const bool found_queues_empty = scheduler->input.limits.empty_since_ms > 0;
     const jobq_record *job;
@@ -54,7 +54,7 @@ static int64_t check_ready_jobs(jobq__scheduler *scheduler, jobq_slice queue)
         return rc;
 
     /* A job that is pushed to a queue with a limit can be ready until a worker applies the limit.
-     * Ask for that now, so that a later pass measures the job in check_blocked_jobs. */
+     * Ask for that now, so that blocked_wait_ms measures the job next time. */
     if (jobq__coordination_must_block(scheduler, job)) {
         jobq__coordination_request_blocking(scheduler, queue);
         return 0;
@@ -64,9 +64,10 @@ static int64_t check_ready_jobs(jobq__scheduler *scheduler, jobq_slice queue)
 
 /* Returns how long the queue's first blocked job has waited for a worker, or an error code. If a
  * rate limit held the job back for an hour, and has had room for the last 10 s while all child
- * processes were busy, the result is 10 s. Their start is kept in *runnable_since_ms. */
-static int64_t check_blocked_jobs(jobq__scheduler *scheduler, jobq_slice queue,
-                                  int64_t *runnable_since_ms)
+ * processes were busy, the result is 10 s. *runnable_since_ms remembers between calls when those
+ * 10 s began. */
+static int64_t blocked_wait_ms(jobq__scheduler *scheduler, jobq_slice queue,
+                               int64_t *runnable_since_ms)
 {
     const jobq_record *job;
     int rc;
@@ -99,12 +100,12 @@ static int64_t longest_prefetched_wait_ms(const jobq__scheduler *scheduler, jobq
 int64_t jobq__queue_wait_measure_ms(jobq__scheduler *scheduler, jobq_slice queue,
                                     int64_t *runnable_since_ms)
 {
-    const int64_t ready_ms = check_ready_jobs(scheduler, queue);
+    const int64_t ready_ms = ready_wait_ms(scheduler, queue);
     int64_t blocked_ms;
 
     if (ready_ms < 0)
         return ready_ms;
-    blocked_ms = check_blocked_jobs(scheduler, queue, runnable_since_ms);
+    blocked_ms = blocked_wait_ms(scheduler, queue, runnable_since_ms);
     if (blocked_ms < 0)
         return blocked_ms;
     return jobq__max(jobq__max(ready_ms, blocked_ms), longest_prefetched_wait_ms(scheduler, queue));

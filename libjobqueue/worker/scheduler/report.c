@@ -16,44 +16,55 @@ static bool is_failure(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
-/* Adds an attempt whose outcome was stored to the metrics and the worker's counters. `record` is
- * NULL if the process that fetched the job has crashed since. The store appends an internal suffix
- * to a job's group, which jobq__lane_group removes. */
-static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+/* Adds an attempt whose outcome was stored to the metrics. */
+static void add_to_metrics(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    /* The time for which the job waited in this worker before it started. */
-    const int64_t prefetched_ms =
-        inflight->ended_mono_ms - inflight->ran_us / 1000 - delivery->delivered_mono_ms;
+    /* NULL if the process that fetched the job has crashed since. */
+    const jobq_record *record = inflight->record;
+    const jobq_slice none = jobq__slice(NULL, 0);
+    const bool has_error = inflight->job_error.n > 0;
+    const int64_t started_mono_ms = inflight->ended_mono_ms - inflight->ran_us / 1000;
+    const int64_t wait_in_worker_ms = jobq__max(started_mono_ms - delivery->delivered_mono_ms, 0);
     const jobq__ended_attempt attempt = {
+        /* The job. */
         .queue = jobq__slice(delivery->queue, delivery->queue_n),
         .id = jobq__slice_text(delivery->id),
         .name = jobq__slice(delivery->name, delivery->name_n),
-        .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
-        .body = inflight->record ? inflight->record->body : jobq__slice(NULL, 0),
-        .payload_size = inflight->record ? (int64_t)inflight->record->body.n : 0,
-        .worker = scheduler->id,
-        .error_class = inflight->job_error.n > 0
-                           ? jobq__inflight_error(inflight, &scheduler->arena).class_name
-                           : jobq__slice(NULL, 0),
-        .history_mb = scheduler->worker->queue->conf->s.history_mb,
-        .group =
-            inflight->record ? jobq__lane_group(inflight->record->group) : jobq__slice(NULL, 0),
-        .counters = delivery->counters,
         .version = delivery->version,
         .priority = delivery->priority,
-        .tracked = delivery->policy.tracked,
-        .dedup_ms = delivery->policy.dedup_ms,
+        .header = record ? record->header : none,
+        .body = record ? record->body : none,
+        .payload_size = record ? (int64_t)record->body.n : 0,
+        .group = record ? jobq__lane_group(record->group) : none, /* as the application named it */
         .enqueued_at_ms = delivery->enqueued_at_ms,
+
+        /* This attempt. */
+        .worker = scheduler->id,
+        .counters = delivery->counters,
+        .wait_ms = delivery->waited_ms + wait_in_worker_ms,
+        .run_us = inflight->ran_us,
         .ended_at_ms = jobq__scheduler_store_now(scheduler),
-        .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),
-        .has_error = inflight->job_error.n > 0,
         .usage = inflight->usage,
-        .run_us = inflight->ran_us};
-    int counter = jobq__outcome_counter[inflight->outcome]; /* negative if it has none */
+        .has_error = has_error,
+        .error_class =
+            has_error ? jobq__inflight_error(inflight, &scheduler->arena).class_name : none,
+
+        /* The options that say what is kept of a finished job. */
+        .history_mb = scheduler->worker->queue->conf->s.history_mb,
+        .tracked = delivery->policy.tracked,
+        .dedup_ms = delivery->policy.dedup_ms};
 
     jobq__metrics_count_outcome(scheduler->metrics, &attempt, inflight->outcome,
                                 &inflight->disposition);
+}
+
+/* Adds an attempt whose outcome was stored to the metrics and the worker's own counters. */
+static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    int counter = jobq__outcome_counter[inflight->outcome]; /* negative if it has none */
+
+    add_to_metrics(scheduler, inflight);
     if (counter >= 0)
         jobq__scheduler_count(scheduler, counter, 1);
     if (inflight->disposition.op == JOBQ_OP_DEAD)
@@ -82,8 +93,8 @@ static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflig
         jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, duration_ms, job_error);
 }
 
-/* Logs that a job was postponed for lack of a handler, at most once a minute per name. A job that
- * has an error was postponed for a more specific reason. */
+/* Logs that a job will be retried because this worker has no handler for it, at most once a minute
+ * per name. It skips a job with its own error, such as "written by a newer version". */
 static void log_missing_handler(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -106,6 +117,7 @@ static void log_and_emit(jobq__scheduler *scheduler, const jobq__inflight *infli
     bool lacks_handler = jobq__inflight_lacks_handler(inflight);
     jobq__job_error job_error = jobq__inflight_error(inflight, &scheduler->arena);
 
+    /* A job without a handler has not run, so its end is logged only if it is now dead. */
     if (lacks_handler && inflight->status == 0)
         log_missing_handler(scheduler, inflight);
     if (!lacks_handler || inflight->disposition.op == JOBQ_OP_DEAD)

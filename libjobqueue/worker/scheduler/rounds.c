@@ -94,7 +94,13 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
 }
 
-/* Whether passing the fetched jobs to child processes is more urgent than running a round. */
+static bool is_round_due(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
+{
+    return next_round_at(scheduler, i, store_now_ms) == store_now_ms;
+}
+
+/* Whether passing the fetched jobs to child processes is more urgent than running a round. It is
+ * not if the round may unblock a job of a higher priority (expects_urgent_job). */
 bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
@@ -104,7 +110,8 @@ bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler)
 /* Returns the monotonic time at which the queue's status must be read again.
  *
  * A worker with very many queues ignores those that it knows to be idle, and the others are
- * "active" (active.h). The status therefore counts as fresh when a queue becomes active. */
+ * "active" (active.h). An idle queue needs no polls, so the interval starts when the queue becomes
+ * active. */
 static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
 {
     const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
@@ -127,7 +134,8 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
         const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
-        /* While fetched jobs wait to be dispatched, rounds get at most a third of the time. */
+        /* While fetched jobs wait to be dispatched, each round is followed by a pause of twice its
+         * duration. */
         const int64_t earliest_ms = queue->round_ended_mono_ms + 2 * queue->round_duration_ms;
         int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
 
@@ -142,7 +150,8 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
     }
 }
 
-/* Keeps the queues that need a round from being ignored as idle. */
+/* Keeps the queues that need a round from being ignored as idle. "Runnable" jobs are blocked ones
+ * whose limit now has room. */
 void jobq__rounds_keep_active(jobq__scheduler *scheduler)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
@@ -153,24 +162,30 @@ void jobq__rounds_keep_active(jobq__scheduler *scheduler)
 
         scheduler->active->selected[i] |= queue->must_block_ready_jobs ||
                                           queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-                                          next_round_at(scheduler, i, store_now_ms) == store_now_ms;
+                                          is_round_due(scheduler, i, store_now_ms);
     }
 }
 
 /* Runs one round for each active queue whose round is due. */
 void jobq__rounds_run_due(jobq__scheduler *scheduler)
 {
-    int rc = 0, periodic_rounds = 0;
+    int periodic_rounds = 0;
 
     scheduler->coordination->expects_urgent_job = false;
-    for (size_t k = 0; k < scheduler->active->count && rc == 0; k++) {
+    for (size_t k = 0; k < scheduler->active->count; k++) {
         const size_t i = scheduler->active->indexes[k];
         const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
         /* Jobs that were pushed before their limit was set must be blocked first. */
-        if (scheduler->coordination->queues[i].must_block_ready_jobs)
-            rc = jobq__coordination_block_ready_jobs(scheduler, i);
-        if (rc < 0 || next_round_at(scheduler, i, store_now_ms) != store_now_ms)
+        if (scheduler->coordination->queues[i].must_block_ready_jobs) {
+            const int rc = jobq__coordination_block_ready_jobs(scheduler, i);
+
+            if (rc < 0) {
+                jobq__outage_record_failure(scheduler, rc);
+                return;
+            }
+        }
+        if (!is_round_due(scheduler, i, store_now_ms))
             continue;
         if (!has_work(scheduler, i, store_now_ms)) {
             periodic_rounds++;
@@ -180,6 +195,4 @@ void jobq__rounds_run_due(jobq__scheduler *scheduler)
         if (!jobq__run_round(scheduler, i, current_demand(scheduler, i)))
             return; /* in an outage, each further round could wait for a timeout */
     }
-    if (rc < 0)
-        jobq__outage_record_failure(scheduler, rc);
 }

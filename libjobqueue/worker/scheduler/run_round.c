@@ -4,6 +4,12 @@
  * code that applies limits, fires schedules and advances chains and batches. It "admits" (makes
  * ready) jobs that were blocked by a limit. Those that their limit would allow now are "runnable".
  *
+ * Fetches and rounds depend on each other:
+ * - A fetch measures what the next round should admit: queue->demand jobs, of at least
+ *   queue->min_priority. A less urgent job would only wait behind the ready ones.
+ * - If the worker serves "high" before "low", its fetches leave out the later queue, "low", while
+ *   "high" has runnable jobs that await a round.
+ *
  * A round ends in one of three ways:
  * - It commits. The worker saves the queue's new status, and fetches the jobs that became ready.
  * - Another process has the queue's claim, a lock that expires. The worker tries again shortly.
@@ -52,7 +58,7 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
     scheduler->now_ms = jobq__clock_mono_ms();
     queue->failures = round->failures;
     delay_rounds(scheduler, queue, round->backoff_ms, round->is_backoff_shared);
-    jobq__scheduler_request_fetch(scheduler); /* fetches may have omitted the later queues */
+    jobq__scheduler_request_fetch(scheduler); /* later queues do not wait for a failing one */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     jobq__error_clear();
 }
@@ -64,7 +70,9 @@ static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queu
 {
     jobq__inflight *next;
 
-    for (jobq__inflight *job = scheduler->jobs->prefetched.first; job && priority > 0; job = next) {
+    if (priority == 0) /* the lowest */
+        return;
+    for (jobq__inflight *job = scheduler->jobs->prefetched.first; job; job = next) {
         const jobq__delivery *delivery = job->delivery;
 
         next = job->next;
@@ -99,15 +107,19 @@ static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_que
                          const jobq__round_params *round)
 {
     queue->status = round->status;
+    /* Jobs that were pushed before their limit was set are blocked in portions, one before each
+     * round. If some remain, the next round is due at once. */
     if (queue->must_block_ready_jobs)
-        queue->status.due_at_ms = round->now_ms; /* come back at once for the next batch */
+        queue->status.due_at_ms = round->now_ms;
     queue->last_round_store_ms = round->now_ms;
+    /* If the next timer later seems further away than now, the store's clock was set back. */
     queue->timer_distance_ms =
         round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
     queue->reported_ms = scheduler->now_ms;
     queue->failures = 0;
 }
 
+/* Runs a round for scheduler->queues[i]. Returns false if it fails. */
 bool jobq__run_round(jobq__scheduler *scheduler, size_t i, size_t demand)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];

@@ -33,26 +33,30 @@ static void omit_running_logs_after_conflict(jobq__scheduler *scheduler,
         scheduler->running_log->is_disabled = true;
 }
 
-/* Copies the log of the child's i-th running job from shared memory. There is no lock, so the copy
- * is discarded if another job has taken over the log meanwhile. A job that has only just started is
- * skipped, so that short jobs cost no extra write, unless its child has died. Returns the job if
- * its log should now be stored, and otherwise NULL. */
+/* Copies the log of the child's i-th running job from shared memory. Returns the job if its log
+ * should now be stored, and otherwise NULL. */
 jobq__inflight *jobq__running_log_read(jobq__scheduler *scheduler, const jobq__child_state *child,
                                        uint32_t i, bool child_died)
 {
     const jobq__run *run = jobq__slot_run(child->slot, i);
-    const uint64_t number = atomic_load(&run->log_delivery);
-    jobq__inflight *inflight = jobq__child_find_assigned(child, number);
+    const uint64_t owner = atomic_load(&run->log_delivery); /* the serial number of the job */
+    jobq__inflight *inflight = jobq__child_find_assigned(child, owner);
     char text[JOBQ__JOB_LOG_MAX];
     jobq__job_log log;
     bool must_store;
 
-    if (!inflight || (!child_died && scheduler->now_ms - atomic_load(&run->started_ms) <
-                                         JOBQ__RUNNING_LOG_INTERVAL_MS))
+    if (!inflight)
         return NULL;
+    /* A job that has only just started is skipped, so that short jobs cost no extra write. */
+    if (!child_died &&
+        scheduler->now_ms - atomic_load(&run->started_ms) < JOBQ__RUNNING_LOG_INTERVAL_MS)
+        return NULL;
+
+    /* There is no lock, so the copy is discarded if another job took over the log meanwhile. */
     log = jobq__log_ring_read(jobq__slot_log(child->slot, i), text);
-    if (!log.text.p || atomic_load(&run->log_delivery) != number)
+    if (!log.text.p || atomic_load(&run->log_delivery) != owner)
         return NULL;
+
     must_store = !jobq__slice_equal(log.text, inflight->log.text) &&
                  may_store_running_log(scheduler, inflight);
     jobq__inflight_set_log(inflight, log);
@@ -99,7 +103,8 @@ bool jobq__running_log_embed(jobq__scheduler *scheduler, jobq__inflight *infligh
 }
 
 /* Updates the progress of an ended attempt. A suspended job (one that waits to be continued) keeps
- * its log there. For any other job the log is removed, because it goes into the history. */
+ * its log there. For any other job the log is removed, because it goes into the history.
+ * Setting final_progress_dirty makes the worker store the changed progress with the outcome. */
 void jobq__running_log_finish(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     omit_running_logs_after_conflict(scheduler, inflight);

@@ -48,7 +48,10 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 static void warn_about_eviction(jobq__scheduler *scheduler)
 {
     jobq_diagnose_params report = {.out = &scheduler->scratch, .eviction_only = true};
+    const bool can_evict = jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION;
 
+    if (!can_evict || !scheduler->logger)
+        return;
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__store_diagnose(scheduler->store, &report) < 0)
         jobq__error_clear();
@@ -69,8 +72,7 @@ static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
     /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
     if (scheduler->active->is_watching)
         jobq__scheduler_request_fetch(scheduler);
-    if (!was_registered && scheduler->registered && scheduler->logger &&
-        jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION)
+    if (!was_registered && scheduler->registered)
         warn_about_eviction(scheduler);
 }
 
@@ -143,6 +145,8 @@ static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *acti
         jobq__wake_master(&scheduler->worker->shared);
 }
 
+/* Sets the exit code, and begins the shutdown. A worker that later gives up on storing its outcomes
+ * calls this again, for the exit code alone. */
 static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
 {
     const int exit_code = choose_exit_code(scheduler, actions);

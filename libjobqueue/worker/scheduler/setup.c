@@ -31,7 +31,8 @@
 #include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* The common state and the state of each module, in one allocation. */
+/* The common state and the state of each module, in one allocation. `common` comes first, so that
+ * freeing it frees the whole. */
 typedef struct {
     jobq__scheduler common;
     jobq__active active;
@@ -107,13 +108,14 @@ static void set_limits(jobq__scheduler *scheduler)
     input->limits.started_ms = scheduler->worker->started_mono_ms;
 }
 
-static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t max_jobs)
+static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t capacity)
 {
     const jobq_worker *worker = scheduler->worker;
+    const size_t array_length = worker->queue_count + 1; /* never 0 */
     int rc;
 
-    scheduler->queues = jobq__zalloc((worker->queue_count + 1) * sizeof(*scheduler->queues));
-    scheduler->write_ahead->running_tokens = jobq__zalloc(max_jobs * sizeof(jobq_lease_token));
+    scheduler->queues = jobq__zalloc(array_length * sizeof(*scheduler->queues));
+    scheduler->write_ahead->running_tokens = jobq__zalloc(capacity * sizeof(jobq_lease_token));
     if (!scheduler->queues || !scheduler->write_ahead->running_tokens)
         return jobq__error_nomem();
     for (size_t i = 0; i < worker->queue_count; i++)
@@ -134,10 +136,10 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     if (rc >= 0)
         rc = jobq__long_wait_init(scheduler);
     if (rc >= 0)
-        rc = jobq__settlements_init(scheduler, max_jobs);
+        rc = jobq__settlements_init(scheduler, capacity);
     if (rc < 0)
         return rc;
-    return jobq__jobs_init(scheduler, deliveries, max_jobs);
+    return jobq__jobs_init(scheduler, deliveries, capacity);
 }
 
 /* The scheduler can hold `n` jobs. `deliveries` has room for the state of each. */

@@ -190,23 +190,25 @@ void jobq__weights_record_exchange(jobq__scheduler *scheduler, const jobq_exchan
     /* Fewer jobs than requested do not prove that the queues are empty, because a fetch is also
      * limited in bytes. */
     const bool exhausted = !record || exchange->exhausted;
+    bool ran_out = true; /* the queues so far had too few jobs, so the store read the next one */
     size_t position;
 
     if (!is_weighted_fetch(scheduler, exchange))
         return;
 
-    /* The fetched jobs are grouped by queue, in the order of the request. This loop ends at the
-     * last queue that the store has read. */
-    for (position = 0; position < exchange->queue_count && (record || exhausted); position++) {
+    /* The fetched jobs are grouped by queue, in the order of the request. If a fetch from A, B and
+     * C was filled with jobs of A and B, then A is empty, B may have more, and C was not read. */
+    for (position = 0; position < exchange->queue_count && ran_out; position++) {
         const size_t queue = state->order[position];
         /* Jobs that a limit has held back, but now allows, become ready before the next fetch. */
         const bool expects_jobs = exchange->status[position].flags & JOBQ_QUEUE_HAS_RUNNABLE;
 
-        for (; record && jobq__slice_equal(record->queue, state->names[position]);
-             record = record->next)
+        while (record && jobq__slice_equal(record->queue, state->names[position])) {
             state->usage[queue] += usage_per_job(scheduler, queue);
-        /* A remaining record is from a later queue, so this queue has run out of jobs. */
-        state->empty[queue] = (record || exhausted) && !expects_jobs;
+            record = record->next;
+        }
+        ran_out = record != NULL || exhausted; /* a remaining record is from a later queue */
+        state->empty[queue] = ran_out && !expects_jobs;
     }
-    raise_usage_of_empty_queues(scheduler, position);
+    raise_usage_of_empty_queues(scheduler, /* examined */ position);
 }

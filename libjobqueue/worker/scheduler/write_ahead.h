@@ -43,22 +43,24 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler);
 /* Requests the missing writes of a job for which a child has room. Returns true if there are any,
  * so that the job must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Adds the new running list to an exchange. The list omits the jobs
- * that have ended, so the same exchange must store their outcomes. */
+
+/* Before the exchange, for START: adds the new running list. The list omits the jobs that have
+ * ended, so the same exchange must store their outcomes. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange);
-/* Call after that exchange, even if it has failed. Lets the newly listed jobs start or, if the list
- * was not stored, requeues all prefetched jobs. */
+/* Before the exchange, for KEY and RATE: appends them to its writes (scheduler->settlements), of
+ * which there are n so far. Returns the new number. */
+size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n);
+
+/* After the exchange, for each KEY or RATE: if it was rejected, the job does not start. */
+void jobq__write_ahead_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                    const jobq_settlement *write);
+/* After the exchange, even a failed one, for START: lets the newly listed jobs start or, if the
+ * list was not stored, requeues all prefetched jobs. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 
 /* ---- for the heartbeat, which also stores the running list ----------------------------------- */
 
 /* Fills running_tokens, and returns the number of entries. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler);
-
-/* Appends the KEY and RATE writes to the n settlements so far, and returns the new count. */
-size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n);
-/* Handles the reply to one of them. If the store has rejected it, the job does not start. */
-void jobq__write_ahead_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
-                                    const jobq_settlement *write);
 
 #endif
