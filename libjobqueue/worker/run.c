@@ -117,6 +117,7 @@ static void flush_output(void)
         fflush(stdout);
 }
 
+/* C has no exceptions, so the job with its recorded error takes the place of one. */
 static bool has_error_class(void *job, const char *name)
 {
     return jobq__slice_equal(((const jobq_job *)job)->job_error.class_name, jobq__slice_text(name));
@@ -148,7 +149,8 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
         return;
     /* The options dont_retry and retry_on can rule out a retry for the error's class. */
     if (outcome == JOBQ_OUTCOME_FAILED &&
-        !jobq_worker_may_retry(current.worker, job, has_error_class, job, /* requested */ false))
+        !jobq_worker_may_retry(current.worker, job, has_error_class, /* exception */ job,
+                               /* requested */ false))
         outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
     /* A released job is available again at once. */
     jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : DEFAULT_DELAY);
@@ -174,7 +176,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
 {
     int exit_code = 0, next;
     const int role = jobq_worker_start(worker, queues, count, NULL, &exit_code);
-    jobq_event *event;
+    jobq_event *event; /* ignored: this loop calls no listeners */
     jobq_job *job;
 
     if (role < 0)
@@ -187,7 +189,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
         next = jobq_worker_next(worker, &job, &event);
         if (next == JOBQ_STEP_JOB)
             run_job(job, handler, user_data);
-    } while (next > 0);
+    } while (next > 0); /* 0 means stop, and a negative value is an error */
 
     if (is_pool_child(worker) && current.has_exit_handler)
         exit_child_if_safe(worker);

@@ -131,15 +131,39 @@ static void add_dead_reason(jobq__buf *line, const jobq__disposition *dispositio
         jobq__buf_adds(line, " with undos pending");
 }
 
+/* A suspended job waits, as for a signal. Without a timeout, its delay is about ten years. */
+static void add_suspension(jobq__buf *line, int64_t delay_ms)
+{
+    if (delay_ms > JOBQ__TEN_YEARS_MS / 2) {
+        jobq__buf_adds(line, " until it is woken");
+    } else {
+        jobq__buf_adds(line, " for up to ");
+        add_seconds(line, delay_ms);
+    }
+}
+
+/* A timeout or crash inside a step counts against the tries of that step, not those of the job. The
+ * job's attempt number would then be misleading. */
+static void add_retry(jobq__buf *line, const jobq__log_attempt *attempt)
+{
+    if (attempt->delivery->in_step && jobq__outcome_interrupts_step(attempt->outcome)) {
+        jobq__buf_adds(line, " in a step, continuing in ");
+    } else {
+        add_attempt_number(line, attempt->delivery);
+        jobq__buf_adds(line, ", retrying in ");
+    }
+    add_seconds(line, attempt->disposition->delay_ms);
+}
+
 /* Appends how the attempt ended and what follows, such as " attempt 1/3, retrying in 5 s". */
 static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
 {
     const jobq__disposition *disposition = attempt->disposition;
+    const bool has_run = attempt->duration_ms >= 0;
 
     if (attempt->outcome == JOBQ_OUTCOME_DONE) {
-        jobq__buf_addf(line, " %lld ms",
-                       (long long)(attempt->duration_ms < 0 ? 0 : attempt->duration_ms));
-    } else if (disposition->reason == JOBQ__REASON_CANCELLED && attempt->duration_ms < 0) {
+        jobq__buf_addf(line, " %lld ms", (long long)(has_run ? attempt->duration_ms : 0));
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED && !has_run) {
         jobq__buf_adds(line, " before it started");
     } else if (disposition->reason == JOBQ__REASON_CANCELLED) {
         jobq__buf_adds(line, " after ");
@@ -151,38 +175,26 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
     } else if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
-        /* A job that waits without a timeout is given a delay of about ten years. */
-        if (disposition->delay_ms > JOBQ__TEN_YEARS_MS / 2) {
-            jobq__buf_adds(line, " until it is woken");
-        } else {
-            jobq__buf_adds(line, " for up to ");
-            add_seconds(line, disposition->delay_ms);
-        }
+        add_suspension(line, disposition->delay_ms);
         jobq__text_error(line, attempt->job_error);
     } else if (jobq__outcome_is_release(attempt->outcome)) {
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);
     } else {
-        /* A timeout or crash inside a step counts against the tries of that step, not those of the
-         * job. The job's attempt number would therefore be misleading. */
-        const bool uses_step_try =
-            attempt->delivery->in_step && jobq__outcome_interrupts_step(attempt->outcome);
-
-        if (!uses_step_try)
-            add_attempt_number(line, attempt->delivery);
-        jobq__buf_adds(line, uses_step_try ? " in a step, continuing in " : ", retrying in ");
-        add_seconds(line, disposition->delay_ms);
+        add_retry(line, attempt);
         jobq__text_error(line, attempt->job_error);
     }
 }
 
 static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
+    const int store_error = attempt->status;
+
     begin_line(logger, attempt->verb, attempt->delivery);
-    if (attempt->status != 0) {
-        add_store_failure(&logger->line, attempt->outcome, attempt->status);
+    if (store_error) {
+        add_store_failure(&logger->line, attempt->outcome, store_error);
         jobq__text_error(&logger->line, attempt->job_error);
-    } else if (attempt->disposition->begins_undos) {
+    } else if (attempt->disposition->begins_undos) { /* the verb already says what follows */
         jobq__text_error(&logger->line, attempt->job_error);
     } else {
         add_outcome(&logger->line, attempt);

@@ -7,12 +7,19 @@
  * - An "early exit": the child completed its startup, but died at once and without a job.
  *
  * If either keeps happening, an "outage" can begin, in which the worker reports that it is not
- * ready. A child's slot is the shared memory in which it reports its state.
+ * ready. A child's slot is the shared memory in which it reports its state. The dispatcher is the
+ * process that fetches the jobs.
  */
 #include "worker/master/master.h"
 
-enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, MAX_FAILED_STARTS = 5, EARLY_EXIT_MS = 1000 };
-enum { MAX_DOUBLINGS = 6 }; /* one more would exceed BACKOFF_MAX_MS */
+enum {
+    BACKOFF_FIRST_MS = 50,
+    BACKOFF_MAX_MS = 5000,
+    MAX_DOUBLINGS = 6, /* one more would exceed BACKOFF_MAX_MS */
+    MAX_FAILED_STARTS = 5,
+    MAX_EARLY_EXITS = 5,
+    EARLY_EXIT_MS = 1000 /* an exit is early if it comes this soon after the fork */
+};
 
 static bool has_started_child(const jobq__master *master)
 {
@@ -22,7 +29,7 @@ static bool has_started_child(const jobq__master *master)
     return false;
 }
 
-static void back_off(jobq__master *master)
+static void back_off_after_failed_start(jobq__master *master)
 {
     master->backoff.delay_ms =
         master->backoff.delay_ms ? master->backoff.delay_ms * 2 : BACKOFF_FIRST_MS;
@@ -35,15 +42,17 @@ static void back_off(jobq__master *master)
  * outage or stops the worker. */
 void jobq__master_handle_failed_start(jobq__master *master, const char *cause)
 {
-    back_off(master);
-    if (master->backoff.failed_starts == 0)
+    back_off_after_failed_start(master);
+    master->backoff.failed_starts++;
+    if (master->backoff.failed_starts == 1)
         jobq__logger_error(master->logger, "a child failed at startup: %s", cause);
-    if (++master->backoff.failed_starts < MAX_FAILED_STARTS || has_started_child(master) ||
+    if (master->backoff.failed_starts < MAX_FAILED_STARTS || has_started_child(master) ||
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
-    /* The application could be loaded before, so something that it needs may be down. The worker
-     * keeps trying, unless it is meant to end by itself (as with --once). The dispatcher stops it
-     * if the outage lasts. */
+
+    /* If an earlier child has started, the code works, but a service that it needs may be down. The
+     * worker then keeps trying, unless it is meant to end by itself (as with --once). The
+     * dispatcher stops it if the outage lasts. */
     if (master->any_child_started && !jobq__loop_is_finite(master->worker)) {
         jobq__loop_begin_outage(master->worker, "children keep failing at startup");
         return;
@@ -81,7 +90,7 @@ static void handle_early_exit(jobq__master *master, const char *cause)
         previous <= MAX_DOUBLINGS ? BACKOFF_FIRST_MS << previous : BACKOFF_MAX_MS;
 
     master->backoff.until_ms = master->now_ms + wait_ms;
-    if (master->backoff.early_exits >= MAX_FAILED_STARTS)
+    if (master->backoff.early_exits >= MAX_EARLY_EXITS)
         jobq__loop_begin_outage(master->worker, "children keep dying before their first job");
     if ((master->backoff.early_exits & previous) == 0) /* early_exits is a power of two */
         jobq__logger_error(master->logger,
@@ -92,8 +101,10 @@ static void handle_early_exit(jobq__master *master, const char *cause)
 void jobq__master_handle_child_exit(jobq__master *master, const jobq__child_process *process,
                                     const jobq__slot *slot, const char *cause)
 {
-    if (!atomic_load(&slot->started) && !process->killed &&
-        !atomic_load(&master->control_block->dispatcher_done))
+    const bool died_during_startup = !atomic_load(&slot->started) && !process->killed;
+    const bool worker_is_exiting = atomic_load(&master->control_block->dispatcher_done);
+
+    if (died_during_startup && !worker_is_exiting)
         jobq__master_handle_failed_start(master, cause);
     else if (is_early_exit(master, process, slot))
         handle_early_exit(master, cause);

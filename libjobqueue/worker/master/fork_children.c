@@ -87,7 +87,7 @@ static int64_t wanted_pool_size(const jobq__control_block *control_block)
  * to exit, as by autoscaling, do not count. */
 static int64_t count_missing_children(const jobq__master *master)
 {
-    int64_t active = 0, leaving = 0, size;
+    int64_t active = 0, leaving = 0, size, max_total;
 
     for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
         const jobq__slot *slot = jobq__master_slot(master, i);
@@ -102,7 +102,15 @@ static int64_t count_missing_children(const jobq__master *master)
     /* To scale down, the dispatcher lowers the size and then tells a child to exit. If the size
      * were read before the loop, that child could appear to be missing. */
     size = wanted_pool_size(master->control_block);
-    return jobq__min(size - active, 2 * size - (active + leaving));
+    max_total = 2 * size;
+    return jobq__min(size - active, max_total - (active + leaving));
+}
+
+/* After a child has exited, its slot stays in use until the dispatcher has dealt with its jobs. */
+static bool is_slot_free(const jobq__master *master, uint32_t i)
+{
+    return !master->children[i].pid &&
+           atomic_load(&jobq__master_slot(master, i)->state) == JOBQ__SLOT_FREE;
 }
 
 /* Returns JOBQ_ROLE_CHILD in each new child and JOBQ_ROLE_MASTER in the parent. */
@@ -117,8 +125,7 @@ int jobq__master_fork_children(jobq__master *master)
             jobq__master_wake_by(master, master->backoff.until_ms);
             break;
         }
-        if (master->children[i].pid ||
-            atomic_load(&jobq__master_slot(master, i)->state) != JOBQ__SLOT_FREE)
+        if (!is_slot_free(master, i))
             continue;
         if (!jobq__master_recycle_before_fork(master))
             break; /* the whole pool is about to exit, for example after a deployment */

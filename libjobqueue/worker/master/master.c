@@ -48,6 +48,12 @@ static bool has_children(const jobq__master *master)
     return false;
 }
 
+static bool has_shut_down(const jobq__master *master)
+{
+    return !master->dispatcher.pid && atomic_load(&master->control_block->dispatcher_done) &&
+           !has_children(master);
+}
+
 static void restart_dispatcher_if_due(jobq__master *master)
 {
     if (master->dispatcher.pid || atomic_load(&master->control_block->dispatcher_done))
@@ -154,8 +160,7 @@ static int run_loop(jobq__master *master)
         jobq__master_supervise_exit(master);
         publish_state(master);
         restart_dispatcher_if_due(master);
-        if (!master->dispatcher.pid && atomic_load(&master->control_block->dispatcher_done) &&
-            !has_children(master))
+        if (has_shut_down(master))
             return JOBQ_ROLE_MASTER;
         if (jobq__master_fork_children(master) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
@@ -185,12 +190,13 @@ static int open_log(jobq__master *master)
     if (rc < 0)
         return rc;
     if (master->supervised)
-        jobq__logger_share(master->logger);
-    jobq__logger_check_queues(master->logger);
+        jobq__logger_share(master->logger);    /* other pools write to the same output */
+    jobq__logger_check_queues(master->logger); /* points out queue names that may be typos */
     return jobq__capture_new(master->shared, master->logger, &master->capture);
 }
 
-/* Closes the store's connection, checks that forking is safe, and creates spawn_fd if needed. */
+/* Closes the store's connection, and decides whether children can inherit the loaded application
+ * (`preload`). If not, they execute the command again, and map the shared memory from spawn_fd. */
 static int prepare_to_fork(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
@@ -224,14 +230,15 @@ static int start_pool(jobq__master *master)
         return rc;
 
     begin_iteration(master);
-    /* A mark is a reading of the store's counters of restart requests. The pool obeys only requests
-     * after restart_mark. seen_mark is the latest reading. */
+    /* The store counts restart requests, and a "mark" is a reading of its counters. The dispatcher
+     * obeys only requests after restart_mark, and advances seen_mark for this pool's successor. */
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);
     jobq__logger_starting(master->logger);
+    /* A pause or stop that the supervisor sent during loading must apply before the first job. */
     if (master->supervised)
-        jobq__master_handle_signals(master); /* a pause or stop applies before the first job */
+        jobq__master_handle_signals(master);
     master->dispatcher = (jobq__dispatcher_process){.worker = master->worker,
                                                     .control_block = master->control_block,
                                                     .logger = master->logger,

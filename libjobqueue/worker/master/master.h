@@ -29,25 +29,35 @@ typedef struct {
     bool killed;        /* the master has sent it a fatal signal */
 } jobq__child_process;
 
+/* All times are monotonic. */
 typedef struct {
-    jobq_worker *worker;
-    jobq__shared *shared;
-    jobq__control_block *control_block;
-    jobq__logger *logger;
-    jobq__capture *capture;
+    /* The pool's processes: */
     jobq__dispatcher_process dispatcher;
-    jobq__notifier notifier;       /* for systemd */
     jobq__child_process *children; /* one per slot */
-    int64_t now_ms;                /* monotonic time at which this iteration of the loop began */
-    int64_t wake_ms;               /* latest start of the next iteration */
-    int spawn_fd;                /* the shared memory file for preload=false, otherwise negative */
+    bool any_child_started;        /* some child has completed its startup, now or earlier */
+
+    /* Set up before the first fork: */
+    jobq_worker *worker;
+    jobq__shared *shared;               /* the shared memory */
+    jobq__control_block *control_block; /* its part that describes the whole pool */
+    jobq__logger *logger;
+    jobq__capture *capture;  /* logs the stdout and stderr of the other processes */
+    jobq__notifier notifier; /* for systemd */
+    /* The file from which children without `preload` map the shared memory; negative if none. */
+    int spawn_fd;
     char no_preload_reason[256]; /* why preload=auto turned preloading off, or empty */
-    /* The stop signals received directly, and through the supervisor. A second signal interrupts
-     * the jobs. A service manager may signal both processes at once, which must not count as
-     * two. */
+
+    /* The main loop (master.c): */
+    int64_t now_ms;      /* when this iteration began */
+    int64_t wake_ms;     /* the next iteration begins no later than this */
+    int64_t timer_at_ms; /* when the binding's callback master_timer is due; INT64_MAX = never */
+
+    /* Stopping (shutdown.c and signal_actions.c): */
+    int64_t stopping_since_ms; /* when the shutdown timeout began to run; 0 = not yet */
+    int64_t exit_requested_ms; /* when all children were told to exit; 0 = not yet */
+    /* A second stop signal interrupts the jobs. Those that the supervisor relays are counted apart,
+     * because systemd may signal both processes at once, which must not count as two. */
     int direct_stop_signals, relayed_stop_signals;
-    int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
-    bool any_child_started;                       /* a child has completed its startup */
 
     /* Delaying forks while children keep dying (backoff.c): */
     struct {
@@ -61,8 +71,6 @@ typedef struct {
     bool supervised;
     int reported_flags;
     int64_t reported_ms;
-
-    int64_t timer_at_ms; /* when the hook master_timer is due; INT64_MAX = never */
 
     /* Picking up newly deployed code (recycle.c): */
     struct {
@@ -89,12 +97,13 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t
     return jobq__slot_at(master->shared, i);
 }
 void jobq__master_wake_dispatcher(const jobq__master *master);
-/* Raises the shutdown level and wakes the dispatcher. */
+/* Begins or escalates a shutdown. `level` is a JOBQ__SHUTDOWN_*, and `reason` a JOBQ__STOP_*. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
 
 /* fork_children.c */
 /* Forks the missing children. Returns JOBQ_ROLE_CHILD in each, and JOBQ_ROLE_MASTER here. */
 int jobq__master_fork_children(jobq__master *master);
+/* If child i is near the age recycle_time, marks it so that its replacement is forked. */
 void jobq__master_replace_if_old(jobq__master *master, uint32_t i);
 
 /* reap.c */
@@ -109,7 +118,7 @@ void jobq__master_handle_child_exit(jobq__master *master, const jobq__child_proc
                                     const jobq__slot *slot, const char *cause);
 void jobq__master_reset_backoff_if_started(jobq__master *master, uint32_t i);
 
-/* recycle.c */
+/* recycle.c: ends the pool at its job or time limit, so that the next one runs the current code */
 void jobq__master_recycle_init(jobq__master *master); /* before preload=auto is resolved */
 void jobq__master_recycle_free(jobq__master *master);
 void jobq__master_recycle_tick(jobq__master *master);

@@ -4,7 +4,8 @@
  * to a subprocess, or a socket. preflight.c asks before the worker forks. The search needs /proc.
  *
  * Each detect_* function returns whether it has found one. If so, it appends a description to
- * `out`.
+ * `out`. jobq__process_each_fd calls a function for each open descriptor, and returns the first
+ * result that is not 0.
  */
 #include "worker/master/open_connections.h"
 
@@ -23,7 +24,8 @@
 #include "worker/common/connections.h"
 
 /* Whether `fd` is the file that user_data (a struct stat) describes. An "idle" descriptor never
- * matches: this library keeps it open without using it, and forked children close it. */
+ * matches. This library keeps such a descriptor open only because closing it would release the
+ * process's locks on the file, and forked children close it. */
 static int is_same_file(void *user_data, int fd)
 {
     const struct stat *wanted = user_data;
@@ -55,8 +57,8 @@ static int find_sqlite_file(const void *user_data)
 
 static bool detect_sqlite_file(jobq__buf *out)
 {
-    /* The store may be a SQLite file too, but this library keeps its own connections from children.
-     * jobq__fork_inspect shows the search only the files that a child would inherit. */
+    /* The job store may be a SQLite file too, but this library closes its own connections before a
+     * fork. jobq__fork_inspect does the same before the search, so that they are not found. */
     const int fd = jobq__fork_inspect(find_sqlite_file, NULL);
     char link[64], path[PATH_MAX] = "";
 
@@ -78,8 +80,9 @@ static bool is_piped_to_us(const char *pid, int fd)
     snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, fd);
     if (stat(path, &st) != 0 || !S_ISFIFO(st.st_mode))
         return false;
+    /* For example, its stdout is inherited if it is the stdout or stderr of this process. */
     if (is_same_file(&st, fd) || is_same_file(&st, STDERR_FILENO))
-        return false; /* inherited from this process */
+        return false;
     return jobq__process_each_fd(is_same_file, &st) != 0;
 }
 

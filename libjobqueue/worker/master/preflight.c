@@ -54,14 +54,13 @@ static bool should_avoid_fork(const jobq_worker *worker)
            !jobq__conf_is_set(worker->run_conf, preload);
 }
 
-/* Resolves the worker's setting `preload` to true or false. If this turns preloading off,
- * reason_out says why. */
+/* Resolves the worker's setting `preload` from true, false or auto to true or false. If this turns
+ * preloading off, reason_out says why. */
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size)
 {
     jobq__settings *settings = &worker->run_conf->s;
     char client[128] = "";
     jobq__buf reason = {0};
-    bool is_connected;
     int rc = 0;
 
     /* The language binding writes the name of a connected database client, if any, to `client`. */
@@ -72,16 +71,16 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
         jobq__buf_adds(&reason, "forking it is safe only on Linux");
         jobq__logger_note(logger, "Loading the application in each child, because %s",
                           jobq__buf_text(&reason));
-    }
-
-    is_connected = settings->preload && settings->check_connections &&
-                   jobq__open_connection_find(worker, client, &reason);
-    if (is_connected)
+    } else if (settings->preload && settings->check_connections &&
+               jobq__open_connection_find(worker, client, &reason)) {
         rc = report_connection(worker, logger, jobq__buf_text(&reason));
+        settings->preload = false;
+    } else if (settings->preload == JOBQ__PRELOAD_AUTO) {
+        settings->preload = true;
+    }
 
     if (rc == 0)
         jobq__format(reason_out, size, "%s", jobq__buf_text(&reason));
-    settings->preload = (int8_t)(settings->preload && !is_connected);
     jobq__buf_free(&reason);
     return rc;
 }

@@ -36,6 +36,25 @@ static void describe_exit(const jobq__slot *slot, int status, char *out, size_t 
         jobq__wait_status_describe(status, out, size);
 }
 
+/* Returns whether the child has exited. If the application has already reaped it, the status is
+ * unknown, and *status_out is left unchanged. */
+static bool try_wait(pid_t pid, jobq__slot *slot, int *status_out)
+{
+    struct rusage usage;
+    siginfo_t info = {0};
+
+    /* WNOWAIT leaves the child unreaped until its process group has been dealt with. */
+    if (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0)
+        return errno != EINTR; /* any other error means that the child no longer exists */
+    if (info.si_pid != pid)
+        return false;
+
+    kill_subprocesses_after_crash(slot, &info);
+    if (wait4(pid, status_out, 0, &usage) > 0)
+        slot->final_usage = jobq__usage_at_exit(&slot->meter, &usage);
+    return true;
+}
+
 /* If child i has exited, reaps it and marks its slot DEAD. The dispatcher then deals with its
  * jobs. */
 static void reap_child(jobq__master *master, uint32_t i)
@@ -43,20 +62,10 @@ static void reap_child(jobq__master *master, uint32_t i)
     jobq__child_process *process = &master->children[i];
     jobq__slot *slot = jobq__master_slot(master, i);
     char cause[512];
-    struct rusage usage;
-    siginfo_t info = {0};
     int status = 0;
 
-    /* WNOWAIT leaves the child unreaped until its process group has been dealt with. */
-    if (waitid(P_PID, (id_t)process->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
-        if (info.si_pid != process->pid)
-            return;
-        kill_subprocesses_after_crash(slot, &info);
-        if (wait4(process->pid, &status, 0, &usage) > 0)
-            slot->final_usage = jobq__usage_at_exit(&slot->meter, &usage);
-    } else if (errno == EINTR) {
+    if (!try_wait(process->pid, slot, &status))
         return;
-    } /* otherwise it was reaped elsewhere and its status is unknown */
 
     jobq__capture_process_exited(master->capture, process->pid);
     if (atomic_load(&slot->started) && slot->retire_reason[0])
@@ -78,21 +87,27 @@ static void give_up(jobq__master *master)
     atomic_store(&master->control_block->dispatcher_done, 1);
 }
 
+static bool is_dispatcher_or_child(const jobq__master *master, pid_t pid)
+{
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (pid == master->children[i].pid)
+            return true;
+    return pid == master->dispatcher.pid;
+}
+
 /* As PID 1, for example in a container, the master inherits all orphaned processes. */
 static void reap_orphans(const jobq__master *master)
 {
-    siginfo_t info = {0};
-    bool is_ours;
+    if (getpid() != 1)
+        return;
+    for (;;) {
+        siginfo_t info = {0};
 
-    while (getpid() == 1 && waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-           info.si_pid) {
-        is_ours = info.si_pid == master->dispatcher.pid;
-        for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-            is_ours = is_ours || info.si_pid == master->children[i].pid;
-        if (is_ours)
-            return; /* reaped in the next call */
+        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || !info.si_pid)
+            return;
+        if (is_dispatcher_or_child(master, info.si_pid))
+            return; /* the next jobq__master_reap handles it */
         waitpid(info.si_pid, NULL, WNOHANG);
-        info.si_pid = 0;
     }
 }
 

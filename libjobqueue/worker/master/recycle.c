@@ -3,7 +3,7 @@
  * Makes a pool pick up newly deployed code when its processes are recycled (replaced after a number
  * of jobs or some time). A pool consists of children that run jobs, a dispatcher that fetches the
  * jobs, and a master that supervises them all. They share the flags in `control_block`. This file
- * runs in the master, unless the option recycle_scope says to replace only single children.
+ * runs in the master. It does nothing if the option recycle_scope is `child`.
  *
  * A framework's own worker, such as Laravel's queue:work, exits at its job or time limit and is
  * started again with the current code. A child that is forked from the master would keep the old
@@ -129,8 +129,9 @@ static void recycle_if_too_old(jobq__master *master)
     if (master->recycle.too_old_at_ms == 0) { /* start the timer */
         master->recycle.too_old_at_ms = master->now_ms + max_ms;
     } else if (master->now_ms >= master->recycle.too_old_at_ms) {
-        jobq__control_block_begin_recycle(master->control_block);
+        jobq__control_block_begin_recycle(master->control_block); /* step 1 */
         jobq__master_wake_dispatcher(master);
+        /* If a long job ends the pause (step 3), pause again after another recycle_time. */
         master->recycle.too_old_at_ms = master->now_ms + max_ms;
     }
 }
@@ -140,7 +141,7 @@ static bool runs_long_job(const jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);
 
-    for (uint32_t k = 0; master->children[i].pid && k < slot->concurrency; k++) {
+    for (uint32_t k = 0; k < slot->concurrency; k++) {
         const jobq__run *run = jobq__slot_run(slot, k);
         const bool is_running = atomic_load(&run->delivery_number) != 0;
 
@@ -150,10 +151,11 @@ static bool runs_long_job(const jobq__master *master, uint32_t i)
     return false;
 }
 
+/* Step 3 at the top of this file. */
 static void resume_if_job_runs_long(jobq__master *master)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        if (runs_long_job(master, i))
+        if (master->children[i].pid && runs_long_job(master, i))
             jobq__master_set_paused(master, JOBQ__PAUSED_FOR_RECYCLE, /* paused */ false);
 }
 

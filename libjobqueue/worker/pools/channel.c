@@ -22,7 +22,7 @@
 #include "util/platform.h"
 #include "util/str.h"
 
-/* The numbers at the start of the environment variable. */
+/* The variable has these numbers and then the name, as in "5 4711 2 40 81234 mail". */
 enum {
     FIELD_FD,
     FIELD_SUPERVISOR,
@@ -45,11 +45,15 @@ static struct {
  * it loads inherit it, but their parent is not the supervisor. */
 static const char *parse_environment(int64_t fields[FIELDS])
 {
-    char *value = getenv(JOBQ__CHANNEL_VARIABLE);
+    char *rest = getenv(JOBQ__CHANNEL_VARIABLE);
 
-    for (int i = 0; value && i < FIELDS; i++)
-        fields[i] = strtoll(value, &value, 10);
-    return value && value[0] == ' ' && fields[FIELD_SUPERVISOR] == getppid() ? value + 1 : NULL;
+    if (!rest)
+        return NULL;
+    for (int i = 0; i < FIELDS; i++)
+        fields[i] = strtoll(rest, &rest, 10);
+    if (rest[0] != ' ' || fields[FIELD_SUPERVISOR] != getppid())
+        return NULL;
+    return rest + 1;
 }
 
 void jobq__channel_adopt_instance(void)
@@ -142,9 +146,9 @@ int jobq__channel_join(jobq_worker *worker)
     if (channel.previous_mark.generation != JOBQ__RESTART_MARK_UNKNOWN)
         worker->restart_mark = channel.previous_mark;
     jobq__os_kill_on_parent_exit();
-    return send_report(worker, /* state_flags */ 0, worker->restart_mark, /* send_flags */ 0)
-               ? 0
-               : unreachable_error();
+    if (!send_report(worker, /* state_flags */ 0, worker->restart_mark, /* send_flags */ 0))
+        return unreachable_error();
+    return 0;
 }
 
 bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
@@ -157,7 +161,8 @@ static bool has_supervisor(void)
     return jobq__channel_open() != NULL;
 }
 
-/* If an operator has stopped the worker, tells the supervisor not to start it again (FINITE). */
+/* If an operator has stopped the worker, tells the supervisor not to start it again (FINITE).
+ * WORKING keeps the supervisor from taking the exit for a failed startup. */
 void jobq__channel_leave(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;

@@ -7,6 +7,9 @@
  * - A failure during the command's startup stops all pools.
  * - A later failure starts the pool again after 1, 2, 4 and then 8 seconds.
  *
+ * A decision has two parts. What follows for the pool is written to it: pool->start_at_ms is when
+ * its next process starts. What follows for the whole command is returned (jobq__exit_decision).
+ *
  * If no pools are configured, the single worker is the "unnamed" pool. The "service manager" is
  * whatever has started the command, such as systemd.
  */
@@ -21,10 +24,10 @@ enum {
     EXIT_USAGE = 2
 };
 
-/* Whether the command should now exit with this pool's exit code. That applies only to the unnamed
- * pool: when a single worker exits, the service manager decides what follows, as it would without a
- * supervisor. But while replaced processes are still finishing jobs, the command cannot exit, so
- * the pool is restarted like a named one. */
+/* Whether the command should now exit with pool->exit_code, the code of the pool's last process.
+ * A command with a single worker ends with that worker, and leaves a restart to the service
+ * manager. The exception is `has_processes`: an old process is still finishing its jobs after a
+ * rolling restart. The command cannot exit then, so the pool is restarted like a named one. */
 bool jobq__pool_ends_command(const jobq__pool *pool, bool has_processes)
 {
     return jobq__pool_is_unnamed(pool) && !has_processes && pool->exit_code != JOBQ__NO_EXIT_CODE;
@@ -53,7 +56,7 @@ jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__p
     if (context->is_reload_mode && !is_first_usage_error) {
         jobq__logger_error(context->logger, "%s: %s; waiting for a file change", pool->label,
                            cause);
-        jobq__pool_reset(pool, JOBQ__AT_NEXT_RESTART);
+        jobq__pool_reset(pool, /* start_at_ms */ JOBQ__AT_NEXT_RESTART);
     } else if (jobq__pool_ends_command(pool, context->has_processes)) {
         /* the supervisor then stops the command */
         jobq__logger_error(context->logger, "%s: %s", pool->label, cause);
@@ -74,13 +77,14 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
 {
     const int64_t flags = process->subprocess.flags;
     const bool worker_started = jobq__pool_process_has_loaded(process);
+    const bool failed_to_start = !worker_started || (code != 0 && pool->in_first_startup);
     jobq__exit_decision decision = {0};
     char cause[96];
 
     jobq__format(cause, sizeof(cause), "process %d exited with code %d%s",
                  (int)process->subprocess.pid, code,
                  worker_started ? "" : " before its worker started");
-    jobq__pool_reset(pool, JOBQ__NOT_SCHEDULED);
+    jobq__pool_reset(pool, /* start_at_ms */ JOBQ__NOT_SCHEDULED);
     if (worker_started && (code == 0 || context->now_ms - process->started_ms >= STABLE_MS))
         pool->backoff_ms = 0;
 
@@ -90,7 +94,7 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
         /* The store's password may have changed. A new process would inherit the supervisor's old
          * environment, so the service manager must start the whole command again. */
         decision = fail_command(context, pool, "cannot use the store", cause, code);
-    } else if (!worker_started || (code != 0 && pool->in_first_startup)) {
+    } else if (failed_to_start) {
         decision = jobq__pool_failed(context, pool, cause, code ? code : 1);
     } else if (flags & JOBQ__REPORT_FINITE) {
         /* The worker was meant to end, as with --stop-when-empty, so it is not restarted. */

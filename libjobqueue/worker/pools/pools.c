@@ -12,7 +12,7 @@
  *   of only forking. Such a "spawned" child also gets JOBQ_POOLS_SELECTED and the pool's index.
  *
  * A single worker with --reload or rolling_restart also needs a supervisor. It runs as the
- * "unnamed" pool.
+ * "unnamed" pool. There, too, SELECTED means "run the worker here", and ENDED means "exit".
  *
  * jobq__channel_open connects a process to the supervisor that has started it. It returns the name
  * of the pool that the supervisor has assigned to the process, or NULL without a supervisor.
@@ -35,7 +35,7 @@ enum { LIST_SIZE = JOBQ__POOLS_MAX * JOBQ__POOL_NAME_SIZE };
 /* Tells the children of a pool with preload=false which pool they belong to. */
 static const char pool_variable[] = "JOBQUEUE_POOL";
 static bool runs_named_pool;
-static bool is_watched; /* a supervisor watches the files that this process loads */
+static bool is_reload_mode; /* --reload: a supervisor watches the files that this process loads */
 
 static int check_name(const char *name)
 {
@@ -92,8 +92,8 @@ int jobq_pool_check(const char *name, const char *const *queues, size_t count,
  *
  * Returns JOBQ_POOLS_SELECTED if `assigned_pool` still exists. If it was removed, this process has
  * nothing to run, and gets JOBQ_POOLS_ENDED with exit code 0. */
-static int report_configured_pools(const char *name_list, const char *assigned_pool,
-                                   int *exit_code_out)
+static int report_pools_and_check_assigned(const char *name_list, const char *assigned_pool,
+                                           int *exit_code_out)
 {
     const int rc = jobq__channel_send("pools", name_list, strlen(name_list));
 
@@ -162,7 +162,7 @@ int jobq_pools_start(const char *const *names, size_t count, int *result_out)
         return select_pool(names, count, getenv(pool_variable), result_out);
     if (!assigned_pool)
         return supervise(name_list, /* rolling */ false, result_out);
-    rc = report_configured_pools(name_list, assigned_pool, result_out);
+    rc = report_pools_and_check_assigned(name_list, assigned_pool, result_out);
     return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, assigned_pool, result_out) : rc;
 }
 
@@ -175,8 +175,8 @@ int jobq_pools_watch(const char *const *paths, size_t count, const char *const *
     int rc;
 
     jobq__error_clear();
-    is_watched = jobq__channel_open() != NULL;
-    if (is_watched || jobq_worker_is_spawned())
+    is_reload_mode = jobq__channel_open() != NULL;
+    if (is_reload_mode || jobq_worker_is_spawned())
         return JOBQ_POOLS_SELECTED;
     for (size_t i = 0; i < count; i++)
         jobq__watch_list_add_tree(&files, paths[i]);
@@ -187,7 +187,7 @@ int jobq_pools_watch(const char *const *paths, size_t count, const char *const *
 
 bool jobq__pools_is_reload_mode(void)
 {
-    return is_watched;
+    return is_reload_mode;
 }
 
 /* Called before any worker starts. Returns JOBQ_POOLS_SELECTED if this process is to run it. With
@@ -199,7 +199,7 @@ int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out)
     if (runs_named_pool || jobq_worker_is_spawned())
         return JOBQ_POOLS_SELECTED;
     if (assigned_pool)
-        return report_configured_pools(JOBQ__UNNAMED_POOL, assigned_pool, code_out);
+        return report_pools_and_check_assigned(JOBQ__UNNAMED_POOL, assigned_pool, code_out);
     if (!worker->run_conf->s.rolling_restart)
         return JOBQ_POOLS_SELECTED;
 

@@ -6,8 +6,11 @@
  *
  * jobq__release_init records the paths that lead to the working directory through a link. The
  * release has been switched once one of them resolves to another directory.
- * jobq__launch_directory() is the resolved directory at startup, and jobq__launch_pwd() is the
- * variable PWD from that time.
+ *
+ * The working directory has up to two names, both recorded when the process started:
+ *
+ *     jobq__launch_directory()   /app/releases/41   with all links resolved
+ *     jobq__launch_pwd()         /app/current       the variable PWD; NULL if it was unset or wrong
  */
 #include "worker/pools/release.h"
 
@@ -22,13 +25,14 @@
 #include "util/launch.h"
 #include "util/str.h"
 
-/* Whether the working directory is known by its original path, with any links unresolved. That
- * takes PWD, except in the root directory, which is never a release. */
+/* Whether this process knows the path by which its working directory was entered. Only PWD tells
+ * that. A service that runs in "/" needs no PWD, because "/" is never a release. */
 bool jobq__release_has_path(void)
 {
     return jobq__launch_pwd() || strcmp(jobq__launch_directory(), "/") == 0;
 }
 
+/* Returns where to start new workers. PWD is preferred, as its link leads to the newest release. */
 const char *jobq__release_directory(void)
 {
     return jobq__launch_pwd() ? jobq__launch_pwd() : jobq__launch_directory();
@@ -36,7 +40,7 @@ const char *jobq__release_directory(void)
 
 static bool pwd_has_link(void)
 {
-    return strcmp(jobq__release_directory(), jobq__launch_directory()) != 0;
+    return jobq__launch_pwd() && strcmp(jobq__launch_pwd(), jobq__launch_directory()) != 0;
 }
 
 /* Appends `link` + `rest` to the list, whose entries each end with a NUL. */
@@ -46,7 +50,8 @@ static void add_path(jobq__release *release, const char *link, const char *rest)
     jobq__buf_add(&release->paths, rest, strlen(rest) + 1);
 }
 
-/* Records the links in `parent`, which ends with a slash, that lead to the working directory. */
+/* Records the links in `parent`, which ends with a slash, that lead to the working directory or
+ * above it. For a process in /app/releases/41/api, searching /app/ records /app/current/api. */
 static void find_links(jobq__release *release, const char *parent)
 {
     const char *directory = jobq__launch_directory();
@@ -102,36 +107,41 @@ bool jobq__release_is_switched(const jobq__release *release)
     return false;
 }
 
+/* `word` may be a path, or have the form --option=PATH. */
+static bool word_refers_to(const char *word, const char *directory)
+{
+    const char *equals = strchr(word, '=');
+
+    return jobq__path_is_within(word, directory) ||
+           (equals && jobq__path_is_within(equals + 1, directory));
+}
+
 /* Whether the program or an argument is a path inside `directory`. That happens if a script has
  * resolved the link, as the `activate` of a virtualenv does. */
 static bool command_line_refers_to(const char *directory)
 {
-    const char *word = NULL;
-    char **words = jobq__launch_command(&word);
-    bool found = false;
+    const char *program = NULL;
+    char **words = jobq__launch_command(&program);
+    bool found;
 
     if (!words)
         return false;
-    /* `word` is first the program, and then each argument, which may have the form
-     * --option=PATH. */
-    for (size_t i = 1; word && !found; word = words[i++]) {
-        const char *value = strchr(word, '=');
-
-        found = jobq__path_is_within(word, directory) ||
-                (value && jobq__path_is_within(value + 1, directory));
-    }
+    found = program && word_refers_to(program, directory);
+    for (size_t i = 1; !found && words[i]; i++)
+        found = word_refers_to(words[i], directory);
     jobq__free(words);
     return found;
 }
 
-/* Whether there is a new release that executing the command again would not start. If PWD contains
- * the link, that happens only when the command line names the old directory. Otherwise it happens
- * whenever a link was switched or the directory was deleted. */
+/* Whether there is a new release that executing the command again would not start. */
 bool jobq__release_is_unreachable(const jobq__release *release)
 {
+    const char *old_release = jobq__launch_directory();
+
+    /* A new worker follows the link, but its command line may still name the old release. */
     if (pwd_has_link())
-        return jobq__release_is_switched(release) &&
-               command_line_refers_to(jobq__launch_directory());
+        return jobq__release_is_switched(release) && command_line_refers_to(old_release);
+    /* A new worker would start in the old release, even if that was replaced or deleted. */
     return jobq__release_is_switched(release) ||
-           (access(jobq__launch_directory(), F_OK) != 0 && errno == ENOENT);
+           (access(old_release, F_OK) != 0 && errno == ENOENT);
 }

@@ -24,13 +24,14 @@ enum { EXIT_CANNOT_EXECUTE = 127 }; /* as in a shell */
  * process was started with. The latter are tracked only below JOBQ__LAUNCH_FD_LIMIT. */
 static void close_other_fds(int keep, int keep_too)
 {
-    int last = keep > keep_too ? keep : keep_too;
+    const int highest_given = keep > keep_too ? keep : keep_too;
+    const int last_to_check =
+        highest_given > JOBQ__LAUNCH_FD_LIMIT ? highest_given : JOBQ__LAUNCH_FD_LIMIT;
 
-    last = last > JOBQ__LAUNCH_FD_LIMIT ? last : JOBQ__LAUNCH_FD_LIMIT;
-    for (int fd = STDERR_FILENO + 1; fd <= last; fd++)
+    for (int fd = STDERR_FILENO + 1; fd <= last_to_check; fd++)
         if (fd != keep && fd != keep_too && !jobq__launch_inherited(fd))
             close(fd);
-    jobq__os_close_range((unsigned)last + 1, ~0U);
+    jobq__os_close_range((unsigned)last_to_check + 1, ~0U);
 }
 
 /* In its own process group, the new worker gets a terminal's signals only once, from its parent.
@@ -57,11 +58,12 @@ static _Noreturn void execute(const launch_params *launch)
 {
     leave_terminal();
     close_other_fds(launch->fd, launch->errors[1]);
-    fcntl(launch->fd, F_SETFD, 0);
-    if (JOBQ__LINUX) /* elsewhere this uses a thread, which would not survive exec */
+    fcntl(launch->fd, F_SETFD, 0); /* clears FD_CLOEXEC */
+    if (JOBQ__LINUX)               /* elsewhere this uses a thread, which would not survive exec */
         jobq__os_kill_on_parent_exit();
     jobq__signals_reset_for_exec();
     environ = launch->environment;
+    /* If the parent has died already, nothing would ever stop the new worker. */
     if (getppid() == launch->parent && jobq__spawn_enter_directory(launch->directory))
         execvp(launch->program, launch->arguments);
 
@@ -79,12 +81,16 @@ static pid_t fork_and_execute(launch_params *launch)
 
     if (jobq__os_socket_pair(launch->errors) != 0)
         return -1;
+
+    /* The new process must not run this process's signal handlers before it has reset them. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pid = fork();
     if (pid == 0)
         execute(launch);
     error = pid < 0 ? errno : 0;
+
+    /* The read returns nothing after a successful exec, and otherwise the new process's errno. */
     close(launch->errors[1]);
     if (pid > 0 && read(launch->errors[0], &error, sizeof(error)) > 0)
         waitpid(pid, NULL, 0);
@@ -94,6 +100,7 @@ static pid_t fork_and_execute(launch_params *launch)
     return error ? -1 : pid;
 }
 
+/* `fd` is the worker's socket to the supervisor. `variable` ("NAME=value") tells it about that. */
 pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
 {
     launch_params launch = {.directory = directory,

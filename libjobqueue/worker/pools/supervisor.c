@@ -10,7 +10,8 @@
  *
  * A restart request, as after a deployment, normally ends the whole command, and the service
  * manager (such as systemd) starts it again. In a rolling restart, the supervisor instead starts a
- * pool's new process while the old one finishes its jobs.
+ * pool's new process while the old one finishes its jobs. jobq__pool_reset detaches a pool from its
+ * current process, without stopping that process, and sets when the next one starts.
  */
 #include "worker/pools/supervisor.h"
 
@@ -37,17 +38,22 @@ enum {
 
 typedef struct {
     jobq__pool pools[JOBQ__POOLS_MAX];
+    /* A list of all running processes, including replaced ones that are finishing their jobs. */
     jobq__pool_process *processes;
-    jobq__logger *logger;
-    jobq__notifier notifier;
-    jobq__release release;
-    int64_t now_ms;
-    int64_t start_count;      /* the number of processes started so far */
+    int64_t start_count;      /* the processes started so far; gives each its serial `number` */
     int64_t pool_list_sender; /* the `number` of the process that sent the current list of pools */
-    bool any_pool_rolling;    /* a pool has the option rolling_restart */
-    bool paused, stopping;
+
+    jobq__logger *logger;
+    jobq__notifier notifier; /* for systemd */
+    jobq__release release;   /* notices a deployment into a new directory */
+    int64_t now_ms;
+    bool any_pool_rolling; /* a pool has the option rolling_restart */
+    bool paused;           /* by SIGUSR2; new processes start paused too */
+
+    /* Ending the command */
+    bool stopping;              /* no more processes start */
     bool skip_next_stop_signal; /* see stop_all() */
-    int exit_code;              /* of the command */
+    int exit_code;
 
     /* --reload */
     jobq__watch_list *watched_files; /* NULL without --reload */
@@ -72,8 +78,9 @@ static void signal_all(supervisor_state *supervisor, int signal_number)
         jobq__subprocess_signal(&process->subprocess, signal_number);
 }
 
-/* Passes a stop signal on to all pools. If a failed pool has already caused a SIGTERM, one signal
- * is skipped, because they would take it for a second one and interrupt their jobs. */
+/* Passes a stop signal on to all pools. A worker finishes its jobs after one stop signal, and
+ * interrupts them after two. If apply_decision has already sent SIGTERM because a pool has failed,
+ * the user's first signal would count as the second, so it is skipped. */
 static void stop_all(supervisor_state *supervisor, int signal_number)
 {
     if (!supervisor->skip_next_stop_signal)
@@ -154,7 +161,7 @@ static void handle_draining(supervisor_state *supervisor, jobq__pool *pool)
     if (!supervisor->any_pool_rolling || !jobq__release_has_path())
         exit_for_restart(supervisor, "restart requested");
     else if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
-        jobq__pool_reset(pool, supervisor->now_ms);
+        jobq__pool_reset(pool, /* start_at_ms */ supervisor->now_ms);
 }
 
 /* A process reports the pools in the configuration that it has loaded, which a deployment may have
@@ -229,7 +236,7 @@ static void handle_exit(supervisor_state *supervisor, jobq__pool_process *proces
         return;
     }
     if (process->pool)
-        jobq__pool_reset(process->pool, JOBQ__NOT_SCHEDULED);
+        jobq__pool_reset(process->pool, /* start_at_ms */ JOBQ__NOT_SCHEDULED);
     /* A process that ended or was killed while it was still loading has not run any jobs. */
     if (code == 0 || !jobq__pool_process_has_loaded(process) ||
         process->subprocess.killed_while_loading)
@@ -274,25 +281,35 @@ static void reap(supervisor_state *supervisor)
     }
 }
 
-static void start_process(supervisor_state *supervisor, jobq__pool *pool)
+/* Returns NULL after setting the error. */
+static jobq__pool_process *spawn_process(const supervisor_state *supervisor, const jobq__pool *pool)
 {
     jobq__pool_process *process = jobq__zalloc(sizeof(*process));
-    int rc;
 
-    jobq__pool_reset(pool, JOBQ__NOT_SCHEDULED);
-    if (process) {
-        process->subprocess = (jobq__subprocess){.files = supervisor->watched_files,
-                                                 .seen_restarts = pool->seen_restarts,
-                                                 .instance = pool->instance};
-        rc = jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused);
-    } else {
-        rc = jobq__error_nomem();
+    if (!process) {
+        jobq__error_nomem();
+        return NULL;
     }
-    if (!process || rc < 0) {
+    process->subprocess = (jobq__subprocess){.files = supervisor->watched_files,
+                                             .seen_restarts = pool->seen_restarts,
+                                             .instance = pool->instance};
+    if (jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused) < 0) {
+        jobq__free(process);
+        return NULL;
+    }
+    return process;
+}
+
+static void start_pool(supervisor_state *supervisor, jobq__pool *pool)
+{
+    jobq__pool_process *process;
+
+    jobq__pool_reset(pool, /* start_at_ms */ JOBQ__NOT_SCHEDULED);
+    process = spawn_process(supervisor, pool);
+    if (!process) {
         const jobq__exit_context context = exit_context(supervisor);
         const char *cause = jobq_error_message(jobq_error_last());
 
-        jobq__free(process);
         apply_decision(supervisor, jobq__pool_failed(&context, pool, cause, /* code */ 1));
         return;
     }
@@ -318,7 +335,7 @@ static void start_pool_if_due(supervisor_state *supervisor, jobq__pool *pool)
                          "the release has changed, but PWD or the command line does not lead "
                          "to the new one");
     else
-        start_process(supervisor, pool);
+        start_pool(supervisor, pool);
 }
 
 /* Starts the pools that are due, or stops the command if its single worker has exited. */
@@ -397,7 +414,7 @@ int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *file
     rc = jobq__logger_new(NULL, &supervisor.logger);
     if (rc < 0)
         return rc;
-    jobq__logger_share(supervisor.logger);
+    jobq__logger_share(supervisor.logger); /* the pools write to the same output */
     rc = jobq__signals_install(/* pool */ true);
     if (rc == 0) {
         jobq__notify_begin(&supervisor.notifier, supervisor.now_ms);

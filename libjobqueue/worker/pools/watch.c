@@ -125,7 +125,9 @@ const char *jobq__watch_list_poll(jobq__watch_list *list)
         file->state = current;
         /* A directory counts as changed only if it has new files to watch, which are added here. An
          * editor's temporary file therefore causes no restart. */
-        if ((!is_directory || add_contents(list, path)) && !changed)
+        if (is_directory && !add_contents(list, path))
+            continue;
+        if (!changed)
             changed = path;
     }
     return changed;

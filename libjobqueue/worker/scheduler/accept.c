@@ -42,9 +42,9 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
-/* A handler that saves a checkpoint (a step) earns a reset of its job's failure and crash counts.
- * If it then crashes, that reset is never stored, so it is applied here. This queries the store,
- * so it first extends the time after which the worker counts as hung. */
+/* A job's failure and crash counts start again whenever its handler makes progress by saving a
+ * step. That reset is stored at the end of the run, so a crash loses it, and it is applied here.
+ * This queries the store, so it first extends the time after which the worker counts as hung. */
 static void discount_old_crashes(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq_counters *counters)
 {
@@ -119,7 +119,7 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     inflight->disposition = rejection->disposition;
     if (rejection->error)
         jobq__inflight_set_error_message(inflight, rejection->error);
-    if (rejection->result_error)
+    if (rejection->result_error) /* for clients that wait for the result */
         jobq__inflight_set_result(
             inflight, jobq__result_error_encode(&scheduler->buf, rejection->result_error));
     if (rejection->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
@@ -173,7 +173,10 @@ static bool passes_start_checks(const jobq__inflight *inflight, int header_error
     return rejection->decided && must_ask_resolver_first(inflight, rejection->disposition.reason);
 }
 
-/* Ends the job if it must not be passed to a handler. */
+/* Ends the job if it must not be passed to a handler.
+ *
+ * A "suspect" is a job that may have killed a worker. A worker takes only one at a time, so that
+ * the next crash does not count against the innocent ones. */
 static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                  int header_error)
 {
@@ -249,6 +252,7 @@ static void get_handler_policy(const jobq__scheduler *scheduler, const char *nam
         return;
     }
     jobq__policy_init(out, worker->run_conf, conf, NULL, 0);
+    /* The policy is provisional if the resolver may yet supply a handler with its own options. */
     out->unresolved = !conf && worker->has_resolver && worker->expects_resolved_options;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Keeps a worker with very many queues fast, by letting it ignore the idle ones. The queues that it
- * does fetch from are called active. With up to 64 queues, all are always active. With more,
- * exchange.c calls jobq__active_select before each fetch, which takes these steps:
+ * does fetch from are called active. With up to 64 queues, all are always active. With more, the
+ * worker "watches" them (is_watching). Before each fetch, jobq__active_select takes these steps:
  *
  * 1. Ask the store which queues have work. The answer is one flag in watch.has_work for each name
  *    in watch.queues.
@@ -87,7 +87,8 @@ void jobq__active_free(jobq__scheduler *scheduler)
 
 /* ---- the lists ------------------------------------------------------------------------------- */
 
-/* Returns the first position from `start` on that has the value, or `count`. */
+/* Returns the first position from `start` on that has the value, or `count`. With thousands of
+ * queues and few flags set, memchr is much faster than testing each flag. */
 static size_t find_flag(const bool *flags, bool value, size_t start, size_t count)
 {
     const bool *found = memchr(flags + start, value ? 1 : 0, count - start);
@@ -228,7 +229,7 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 /* Selects one more queue for each second that has passed, whether or not it has work.
  *
  * Suppose that the store's clock was a day ahead when a schedule's timer was set. After the clock
- * is corrected, the store reports no work in that queue for a day. rounds.c repairs such a
+ * is corrected, the store reports no work in that queue for a day. The worker repairs such a
  * timer, but only in an active queue, so every queue must be active now and then. */
 static void select_round_robin(jobq__scheduler *scheduler)
 {
@@ -265,7 +266,7 @@ static int ask_store(jobq__scheduler *scheduler, bool allow_reuse)
         return 0;
     }
 
-    /* Keep the supervisor from taking a slow answer for a hung process. */
+    /* Keep the worker's parent process from taking a slow answer for a hung process. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_watch(scheduler->store, watch);
     duration_ms = jobq__clock_mono_ms() - start_ms;

@@ -13,7 +13,7 @@
  * Some jobs need a "write-ahead" before they are sent. For example, the store must first record the
  * start of a job with tries=1, or the job could run again after a crash. Such a job stays in
  * jobs->prefetched with has_room_in_child set, and a child keeps room for it until the write is
- * done (write_ahead.h).
+ * done (write_ahead.h). child->planned counts those jobs.
  */
 #include "worker/scheduler/assign.h"
 
@@ -62,8 +62,8 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     }
     jobq__jobs_assign(scheduler, inflight);
-    /* Wake the child for its first job, so that it starts at once. For all further jobs,
-     * jobq__assign_jobs wakes it once more at the end. */
+    /* A child is woken at most twice per iteration: now if this is its first job, so that it starts
+     * at once, and in wake_children_with_new_jobs for the rest. */
     if (!child->needs_wakeup)
         jobq__slot_wake(child->slot);
     child->needs_wakeup = true;
@@ -113,9 +113,9 @@ static void keep_room_in_child(jobq__child_state *child, const jobq__inflight *i
 
 /* Excludes a child whose buffers are full for the rest of this iteration.
  *
- * A child first reports a result, which wakes the dispatcher, and then frees that job's buffer
- * space. If the child could run another job, the dispatcher has come between these two steps.
- * Nothing would wake it again, so it retries in 1 ms. */
+ * A child first reports a result, which wakes the dispatcher, and only then frees that job's buffer
+ * space. So if its buffers are full although it has room to run a job, it is between these two
+ * steps. Freeing the space does not wake the dispatcher, which therefore retries in 1 ms. */
 static void skip_full_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     child->buffers_full = true;
@@ -132,13 +132,13 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     while ((child = choose_child(scheduler, inflight)) != NULL) {
         const bool awaits_write_ahead = jobq__write_ahead_request(scheduler, inflight);
         const bool would_overtake_waiting_job = child->planned > 0;
-        const bool must_wait = awaits_write_ahead || would_overtake_waiting_job;
 
-        inflight->has_room_in_child = must_wait;
-        if (must_wait) {
+        if (awaits_write_ahead || would_overtake_waiting_job) {
+            inflight->has_room_in_child = true;
             keep_room_in_child(child, inflight);
             return true;
         }
+        inflight->has_room_in_child = false;
         if (send_to_child(scheduler, child, inflight))
             return true;
         skip_full_child(scheduler, child);
@@ -188,7 +188,8 @@ static void assign_prefetched(jobq__scheduler *scheduler)
         if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
         /* If a store call has failed since the fetch, another worker may have the job by now. A job
-         * that must not run twice is then fetched again, with the others to keep their order. */
+         * that must not run twice then goes back to the store. So do all other waiting jobs, which
+         * would otherwise overtake it. */
         if (jobq__write_ahead_must_refetch(scheduler, inflight)) {
             jobq__jobs_requeue_prefetched(scheduler);
             return;

@@ -9,7 +9,8 @@
  *    the requests and passes them to restart_check.c, pause_state.c and cancellation.c.
  *
  * Cancel requests are read with a separate call, and so have their own cancels_version. The loop
- * chooses its next action from scheduler->input.
+ * chooses its next action from scheduler->input. Each store call first extends the watchdog, which
+ * would otherwise take a slow call for a hung process.
  */
 #include "worker/scheduler/control.h"
 
@@ -54,9 +55,9 @@ static int64_t next_read_ms(const jobq__scheduler *scheduler)
     /* The store has woken the idle worker because of a request, or nothing has been read yet. */
     if (control->change_reported || control->applied_version < 0)
         return JOBQ__DUE_NOW;
-    return control->seen_version != control->applied_version
-               ? control->last_change_read_ms + MIN_READ_INTERVAL_MS
-               : 0;
+    if (control->seen_version == control->applied_version)
+        return 0;
+    return control->last_change_read_ms + MIN_READ_INTERVAL_MS;
 }
 
 bool jobq__control_is_due(const jobq__scheduler *scheduler)
@@ -100,23 +101,27 @@ void jobq__control_end_expired_pauses(jobq__scheduler *scheduler)
         apply_pauses(scheduler);
 }
 
+/* The reply shows only restart requests for all workers. Finding the latest "targeted" one, which
+ * names this worker or one of its queues, takes a query. Its result is cached until the control
+ * version changes. */
 static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control *reply)
 {
     jobq__control *control = scheduler->control;
     const bool is_unchanged = reply->control_version == control->applied_version;
-    int64_t version;
+    const int64_t *cached = is_unchanged ? &control->targeted_restart_version : NULL;
+    int64_t version_or_error;
 
     if (control->single_job) /* the worker stops after one job anyway */
         return 0;
-    version = jobq__restart_check(scheduler, reply,
-                                  is_unchanged ? &control->targeted_restart_version : NULL);
-    if (version < 0)
-        return (int)version;
-    control->targeted_restart_version = version;
+    version_or_error = jobq__restart_check(scheduler, reply, cached);
+    if (version_or_error < 0)
+        return (int)version_or_error;
+    control->targeted_restart_version = version_or_error;
     return 0;
 }
 
-/* Begins a graceful shutdown if an operator has asked this worker or its host to stop. */
+/* Begins a graceful shutdown if an operator has asked this worker or its host to stop. The store
+ * lists such requests among the pauses. */
 static void apply_stop_request(jobq__scheduler *scheduler)
 {
     if (!scheduler->pauses->requests.must_stop || scheduler->control->single_job)
@@ -126,6 +131,7 @@ static void apply_stop_request(jobq__scheduler *scheduler)
         jobq__wake_master(&scheduler->worker->shared);
 }
 
+/* A cancel request is stored with its job, so this lists the jobs that the worker has reserved. */
 static int read_and_apply_cancellations(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
@@ -178,7 +184,6 @@ int jobq__control_read(jobq__scheduler *scheduler)
     apply_stop_request(scheduler);
     apply_pauses(scheduler);
 
-    /* Cancel requests are stored with the jobs, so reading them takes a second call. */
     if (control->seen_version == control->cancels_version)
         return 0;
     rc = read_and_apply_cancellations(scheduler);

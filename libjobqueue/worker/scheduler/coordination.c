@@ -52,18 +52,19 @@ void jobq__coordination_free(jobq__scheduler *scheduler)
 }
 
 /* Returns the state of the named queue, or NULL for an internal queue. Callers mostly visit the
- * queues in order, so the search starts at the last match. A worker with very many queues looks the
- * position up in a sorted list instead. */
+ * queues in order, so the search starts at the last match and wraps around. */
 static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordination *state = scheduler->coordination;
     const size_t count = scheduler->worker->queue_count;
 
+    /* A worker with very many queues has an index of their names (active.h), which gives a better
+     * start. The search is still needed, because the index omits paused queues. */
     if (scheduler->active->is_watching &&
         !jobq__slice_equal(scheduler->queues[state->last_found], name)) {
-        const size_t watched = jobq__active_find(scheduler, name);
+        const size_t indexed = jobq__active_find(scheduler, name);
 
-        state->last_found = watched < count ? watched : 0;
+        state->last_found = indexed < count ? indexed : 0;
     }
     for (size_t step = 0; step < count; step++) {
         const size_t i = (state->last_found + step) % count;
@@ -85,11 +86,14 @@ static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_qu
 /* ---- before an exchange ---------------------------------------------------------------------- */
 
 /* Whether the queue has jobs that only await a round, and its rounds are not failing. */
+static bool has_runnable(const jobq__coordinated_queue *queue)
+{
+    return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+}
+
 bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name)
 {
-    const jobq__coordinated_queue *queue = find_queue(scheduler, name);
-
-    return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+    return has_runnable(find_queue(scheduler, name));
 }
 
 /* Whether a fetch must leave out the queues after this one. The worker serves its queues in order,
@@ -99,9 +103,8 @@ static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
 
-    return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE &&
-           queue->status.claimed_until_ms <=
-               jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
+    return has_runnable(queue) && queue->status.claimed_until_ms <=
+                                      jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
 }
 
 /* Ends the exchange's list of queues at the first one that holds up the later ones. Returns whether
@@ -120,15 +123,16 @@ static bool omit_held_up_queues(jobq__scheduler *scheduler, jobq_exchange *excha
 /* Makes the exchange report the status of queues, in one of two ways:
  * - A fetch (exchange->want > 0) reports on the queues that it reads. A fetch of failure hooks, the
  *   internal jobs that run `failed` callbacks, reports nothing.
- * - A poll fetches no jobs, and reports on all active queues. */
+ * - A poll fetches no jobs, and reports on all active queues (active.h). It is due at poll_at_ms,
+ *   when some status has become too old. 0 means that no poll is needed. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
     const int64_t poll_at_ms = scheduler->input.deadlines.status_at_ms;
 
     state->has_jobs_to_block = false;
-    /* With the queues "high" and "low", a fetch that "high" fills does not report on "low". If the
-     * last fetch has left a status overdue like that, this exchange only polls. */
+    /* With the queues "high" and "low", a fetch that "high" fills does not report on "low". So if a
+     * poll was already due at the last fetch and is still due, this exchange becomes a poll. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
 
@@ -197,8 +201,8 @@ static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchan
         return;
 
     queue->status = *report;
-    /* Some fetched jobs lack an admission (see the next section). If the fetch was full, the
-     * queue probably has more of them. */
+    /* Some fetched jobs are subject to a limit but were never admitted, and must be blocked. If the
+     * fetch was full, the queue probably has more of them. */
     if (measured->to_block > 0) {
         scheduler->coordination->has_jobs_to_block = true;
         queue->must_block_ready_jobs |= exchange->out->count == exchange->want;
@@ -231,7 +235,7 @@ bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record
     return queue && jobq__job_must_block(record, queue->status.flags);
 }
 
-/* Has the queue's unadmitted ready jobs blocked before its next round. */
+/* Requests a call of jobq__coordination_block_ready_jobs before the queue's next round. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordinated_queue *queue = find_queue(scheduler, name);

@@ -3,6 +3,9 @@
  * Stores the schedules that the worker declares in its code. The first pass replaces what is
  * stored, so that a deployment takes effect at once. Later passes restore a schedule that is
  * missing, or whose stored definition no live worker declares.
+ *
+ * The worker's loop calls jobq__declarations_store, which makes one pass over the schedules when it
+ * is due.
  */
 #include "worker/scheduler/declarations.h"
 
@@ -24,9 +27,9 @@ enum { PASS_INTERVAL_MS = 10000 };
 static bool store_schedule(jobq__scheduler *scheduler, size_t i)
 {
     const jobq_slice name = jobq__worker_schedule_name(scheduler->worker, i);
-    const bool restores = scheduler->declarations->first_pass_done;
-    const int rc = restores ? jobq__worker_restore_schedule(scheduler->worker, i)
-                            : jobq__worker_store_schedule(scheduler->worker, i);
+    const bool is_later_pass = scheduler->declarations->first_pass_done;
+    const int rc = is_later_pass ? jobq__worker_restore_schedule(scheduler->worker, i)
+                                 : jobq__worker_store_schedule(scheduler->worker, i);
 
     if (rc < 0) {
         if (jobq__scheduler_should_log(scheduler, "declaration", name))
@@ -36,9 +39,9 @@ static bool store_schedule(jobq__scheduler *scheduler, size_t i)
         jobq__error_clear();
         return rc != JOBQ_ECONNECT && rc != JOBQ_ETIMEOUT;
     }
-    if (restores && rc == JOBQ_SCHEDULE_UNCHANGED)
+    if (is_later_pass && rc == JOBQ_SCHEDULE_UNCHANGED)
         return true;
-    if (restores)
+    if (is_later_pass)
         jobq__logger_info(scheduler->logger, "Restored the declared schedule \"%.*s\": %s",
                           (int)name.n, (const char *)name.p,
                           rc == JOBQ_SCHEDULE_CREATED
@@ -71,13 +74,14 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
     if (!is_pass_due(scheduler))
         return;
 
-    for (bool is_reachable = true; is_reachable && state->next < count; state->next++) {
+    for (; state->next < count; state->next++) {
         /* Many schedules on a slow store must not delay the renewal of the worker's lease. The next
          * call continues at state->next. */
         if (jobq__clock_mono_ms() >= scheduler->input.deadlines.renew_at_ms)
             return;
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        is_reachable = store_schedule(scheduler, state->next);
+        if (!store_schedule(scheduler, state->next))
+            break; /* the store is unreachable */
     }
     *state =
         (jobq__declarations){.first_pass_done = true,

@@ -81,7 +81,7 @@ static size_t max_queued(const jobq__scheduler *scheduler)
 {
     const int64_t shares = 2 * (int64_t)atomic_load(&scheduler->control_block->pool_size);
 
-    return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
+    return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares); /* rounds up */
 }
 
 /* Whether the job's handler is not known yet (resolve.h). A child does not run such a job. It only
@@ -152,11 +152,12 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
 }
 
 /* Reads the child's running jobs from shared memory, where each has a jobq__run with its serial
- * number. Sets saturated_for_ms to how long the child has been full, which is the age of its
- * youngest job, or to 0 if it has room for another. */
+ * number. If the child is full, sets saturated_for_ms to how long it has been so, which is the age
+ * of its youngest job. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
+    int64_t youngest_ran_ms = INT64_MAX;
     size_t running = 0;
 
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
@@ -168,13 +169,13 @@ static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *chi
         if (!inflight || inflight->delivery->number != number)
             continue;
         ran_ms = scheduler->now_ms - atomic_load(&run->started_ms);
-        if (running == 0 || ran_ms < child->saturated_for_ms)
-            child->saturated_for_ms = ran_ms;
+        if (ran_ms < youngest_ran_ms)
+            youngest_ran_ms = ran_ms;
         running++;
         track_running_job(scheduler, inflight, ran_ms);
     }
-    if (running < jobq__demand_concurrency(child))
-        child->saturated_for_ms = 0;
+    if (running > 0 && running >= jobq__demand_concurrency(child))
+        child->saturated_for_ms = youngest_ran_ms;
 }
 
 bool jobq__child_is_live(const jobq__child_state *child)
@@ -251,14 +252,15 @@ static void keep_earliest_rest_end(jobq__scheduler *scheduler, const jobq__child
 
 /* Returns how many jobs to fetch for the child's free capacity. Suppose that it runs one async job
  * and has room for 99 more. The next 99 jobs in the queue might all be exclusive, and would then
- * wait here. So the child asks for at most one more job than it has, and fills up gradually. */
+ * wait here. So the child asks for at most one more job than it has, and fills up gradually: it
+ * has 1, 3, 7, 15 ... jobs. */
 static size_t jobs_wanted_by(const jobq__child_state *child)
 {
     const size_t count = child->assigned.count, child_concurrency = jobq__demand_concurrency(child);
+    const size_t room = count < child_concurrency ? child_concurrency - count : 0;
+    const size_t limit = count + 1;
 
-    if (count >= child_concurrency)
-        return 0;
-    return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
+    return room < limit ? room : limit;
 }
 
 /* Whether to prefetch nothing for now, in order to fetch a larger batch later. This matters for
@@ -305,9 +307,10 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->fetch.children_with_room += jobs_wanted_by(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
-    if (any_fast && prefetch_left > 0 &&
-        scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES &&
-        !postpones_prefetch(scheduler, input->fetch.demand, prefetch_left))
+
+    if (prefetch_left <= 0 || scheduler->demand->prefetched_bytes >= JOBQ__PREFETCH_BYTES)
+        return;
+    if (any_fast && !postpones_prefetch(scheduler, input->fetch.demand, prefetch_left))
         input->fetch.demand += prefetch_left;
 }
 

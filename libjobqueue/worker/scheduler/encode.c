@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes jobs for the shared-memory ring buffer of a child process (ipc/shm.h). A large body goes
- * into the child's separate overflow buffer.
+ * Sends a fetched job to the child process that runs it, through a ring buffer in the child's
+ * shared memory (its "slot", see ipc/shm.h). common/decode.c reads the message, which is:
  *
- * A message is a jobq__job_message followed by the job's id, queue, name, header and body. A job
- * that runs a `failed` callback also carries the dead job. common/decode.c reads the message.
+ *     jobq__job_message | id | queue | name | header | payload
+ *
+ * The payload is the job's body. A job that runs a `failed` callback also carries the dead job
+ * there. A large payload goes into the child's separate overflow buffer instead of the ring.
+ *
+ * A job (`inflight`) has two parts. Its `record` is the store's reply, with the header and body.
+ * Its `delivery` has the metadata, in shared memory that survives a crash of this process.
  */
 #include "worker/scheduler/encode.h"
 
@@ -41,7 +46,7 @@ void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflig
     message->queue_n = delivery->queue_n;
     message->name_n = delivery->name_n;
     message->header_n = inflight->record ? (uint32_t)inflight->record->header.n : 0;
-    message->event_n = message->data_n = 0;
+    message->event_n = message->data_n = 0; /* used only in messages that carry an event */
     message->dead_job_n = 0;
     message->body_n = inflight->record ? inflight->record->body.n : 0;
 }
@@ -85,7 +90,7 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     bool large = jobq__message_is_large(inflight);
     const size_t n = size_in_ring(inflight);
     jobq__job_message *message;
-    char *p;
+    char *after_strings, *payload, *after_body;
 
     if (large && atomic_load(&child->slot->overflow_used) != 0)
         return false;
@@ -96,12 +101,14 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     jobq__message_fill(message, inflight);
     message->body_in_overflow = large;
     message->dead_job_n = inflight->dead_job.n;
-    p = jobq__message_put_strings((char *)(message + 1), message, inflight);
+    after_strings = jobq__message_put_strings((char *)(message + 1), message, inflight);
     if (large)
-        p = jobq__slot_body_buffer(&scheduler->worker->shared,
-                                   (size_t)(child - scheduler->children));
-    p = put(p, record->body.p, record->body.n);
-    put(p, inflight->dead_job.p, inflight->dead_job.n);
+        payload = jobq__slot_body_buffer(&scheduler->worker->shared,
+                                         (size_t)(child - scheduler->children));
+    else
+        payload = after_strings;
+    after_body = put(payload, record->body.p, record->body.n);
+    put(after_body, inflight->dead_job.p, inflight->dead_job.n);
     if (large)
         atomic_store(&child->slot->overflow_used, (int64_t)payload_size(inflight));
 
