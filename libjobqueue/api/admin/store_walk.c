@@ -48,7 +48,8 @@ int jobq__walk_state(jobq__stored_queue queue, uint8_t state, bool brief,
 }
 
 /* A delayed job is listed as ready once it is due. Delayed jobs come first, so a job that becomes
- * due meanwhile may be visited twice, but is never missed. */
+ * due meanwhile may be visited twice, but is never missed. Reserved jobs are left out, because
+ * copy_jobs.c finds them through their workers. */
 int jobq__walk_jobs(jobq__stored_queue queue, unsigned skipped_states, bool brief,
                     jobq__job_page_visitor *visit, void *context)
 {
@@ -61,7 +62,8 @@ int jobq__walk_jobs(jobq__stored_queue queue, unsigned skipped_states, bool brie
     return rc;
 }
 
-/* The range of keys starts after JOBQ__KEY_COPY, which marks an unfinished copy and sorts first. */
+/* The first byte of a key says what kind of record it has. The lowest kind is JOBQ__KEY_COPY, the
+ * marker of an unfinished copy. The range leaves that out, and covers all higher kinds. */
 int jobq__walk_kv_records(jobq__stored_queue queue, jobq__kv_page_visitor *visit, void *context)
 {
     char from[JOBQ_KV_MAX_KEY + 1] = {JOBQ__KEY_COPY + 1};

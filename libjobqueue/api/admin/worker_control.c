@@ -25,7 +25,7 @@ enum {
 
 typedef struct {
     jobq_workers *workers; /* all live workers */
-    jobq_limits *pauses;   /* all pauses of workers and hosts */
+    jobq_limits *pauses;   /* all pauses of workers and hosts (they share a type with limits) */
     const char *target;    /* a host or a whole id; NULL until one has matched */
 } worker_selection;
 
@@ -70,7 +70,8 @@ static int search_pauses(const jobq_limits *pauses, const char *text, const char
 }
 
 /* Returns the name under which a pause of `target` is stored, or else `target` itself. If worker A
- * was paused and then replaced by B, resuming B must remove the pause that has the id of A. */
+ * was paused and then replaced by B, resuming B must remove the pause that has the id of A. The
+ * user may also give that stored name itself, as `text`. */
 static const char *prefer_paused_name(const jobq_limits *pauses, const char *text,
                                       const char *target)
 {
@@ -130,6 +131,8 @@ static jobq_slice request_name(char out[JOBQ__QUEUE_SIZE], const char *prefix, c
     return jobq__slice_text(out);
 }
 
+/* Stores (JOBQ_CONTROL_PAUSE) or removes (JOBQ_CONTROL_RESUME) a request. It is the `prefix` that
+ * says whether the request is to pause or to stop. */
 static int send_request(jobq_queue *queue, jobq_control control, const char *prefix,
                         const char *target)
 {
@@ -185,13 +188,16 @@ static int resume_selected(jobq_queue *queue, const worker_selection *selection)
     if (own)
         rc = send_request(queue, (jobq_control){.action = JOBQ_CONTROL_RESUME}, JOBQ__PAUSE_WORKER,
                           selection->target);
-    if (rc == 0 && other)
+    if (rc != 0)
+        return rc;
+    if (other)
         return jobq__error_set(JOBQ_EINCOMPLETE,
                                "%s is still paused; run \"jobqueue resume --worker=%s\"",
                                other->worker, other->worker);
-    return own ? rc
-               : jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused",
-                                 selection->target);
+    if (!own)
+        return jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused",
+                               selection->target);
+    return 0;
 }
 
 int jobq_queue_resume_worker(jobq_queue *queue, const char *worker)

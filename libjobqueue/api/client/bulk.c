@@ -2,9 +2,9 @@
  *
  * Collects the messages of a bulk push into chunks, and reuses them from one chunk to the next.
  *
- * A binding fills the message from jobq_bulk_next and calls jobq_bulk_add, until that reports a
- * full chunk. It then calls jobq_bulk_send, and reads each outcome with jobq_bulk_result. A "tag"
- * is the caller's own number for a message.
+ * The PHP or Python extension fills the message (a new job) from jobq_bulk_next and calls
+ * jobq_bulk_add, until that reports a full chunk. It then calls jobq_bulk_send, and reads each
+ * outcome with jobq_bulk_result. A "tag" is the caller's own number for a message.
  */
 #include <jobqueue/sys/bulk.h>
 
@@ -36,6 +36,7 @@ void jobq_bulk_free(jobq_bulk *bulk)
     jobq__free(bulk);
 }
 
+/* A payload is either given already encoded (`body`), or built value by value (`writer`). */
 static size_t payload_size(const jobq_message *message)
 {
     const void *body;
@@ -46,9 +47,9 @@ static size_t payload_size(const jobq_message *message)
     return n;
 }
 
-/* Prepares the messages of the last chunk for reuse, after which their results are unavailable.
- * Large messages are freed instead, because a reset message keeps its buffers. */
-static void recycle_sent_messages(jobq_bulk *bulk)
+/* Discards the results of the last chunk, if that has not happened yet. Its messages are kept for
+ * reuse, except for the large ones, whose buffers would hold on to too much memory. */
+static void discard_last_chunk(jobq_bulk *bulk)
 {
     while (bulk->sent > 0) {
         jobq_message **message = &bulk->messages[--bulk->sent];
@@ -68,7 +69,7 @@ jobq_message *jobq_bulk_next(jobq_bulk *bulk)
         jobq__error_set(JOBQ_EINVAL, "the chunk is full; call jobq_bulk_send first");
         return NULL;
     }
-    recycle_sent_messages(bulk);
+    discard_last_chunk(bulk);
     if (!*message)
         *message = jobq_message_new();
     jobq_message_reset(*message);
@@ -84,7 +85,7 @@ bool jobq_bulk_add(jobq_bulk *bulk, int64_t tag)
 
 int jobq_bulk_send(jobq_bulk *bulk, jobq_queue *queue)
 {
-    recycle_sent_messages(bulk);
+    discard_last_chunk(bulk);
     bulk->sent = bulk->count;
     bulk->count = bulk->bytes = bulk->reported = 0;
     return jobq_queue_push_many(queue, bulk->messages, bulk->sent);

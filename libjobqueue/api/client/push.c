@@ -6,10 +6,10 @@
  * 2. All valid items are sent in one store call, which sets a result in each of them.
  * 3. That result, a JOBQ_PUSH_* value or an error, is copied to the message for the caller.
  *
- * A handle can write through the application's own database connection, inside its transaction.
- * Looking for a duplicate there would lock rows until the commit. A unique or idempotent push is
- * then "deferred": the transaction only records the request, and a worker or a later call applies
- * it after the commit (orchestration/coordinator/deferred.h).
+ * The handle (`jobq_queue`) can write inside the application's own database transaction. Looking
+ * for a duplicate there would lock rows until the commit. A unique or idempotent push is then
+ * "deferred": the transaction only records the request, and a worker or a later call applies it
+ * after the commit (orchestration/coordinator/deferred.h).
  *
  * A push allocates no memory once the buffers of the handle and the message have grown.
  */
@@ -133,7 +133,8 @@ static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *ite
     const int rc =
         jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 
-    /* If the application pushes while it loads, a worker avoids loading it again in each child. */
+    /* A worker reads this flag after it has loaded the application. If the loading has pushed a
+     * job, loading it again in each child process would repeat that push. */
     jobq__has_pushed = true;
     if (rc < 0)
         return rc;
@@ -162,8 +163,8 @@ static int choose_store_for_unique_keys(jobq_queue *queue, jobq__store **store_o
 
 /* Keeps the pushes of a unique key in order. Suppose that a transaction has committed the deferred
  * push A, and the item B has the same key. If both replace duplicates and B were stored first, the
- * older A would replace B. An item that replaces therefore even waits for about a second if a lock
- * keeps A from being applied. */
+ * older A would replace B. If a row lock keeps A from being applied, jobq__deferred_await tries
+ * again for about a second, whereas jobq__deferred_apply leaves A for later. */
 static int apply_earlier_deferred_pushes(jobq__store *store, const jobq_push *items, size_t n)
 {
     const jobq_slice all_queues = jobq__slice(NULL, 0);

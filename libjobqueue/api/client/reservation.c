@@ -26,9 +26,7 @@ static jobq__reservation *reservation_of(const jobq_job *job)
 
 /* ---- keeping the lease ----------------------------------------------------------------------- */
 
-/* Creates or renews a worker record, and lists `running_job` (may be NULL) as started.
- * jobq__count_if_failed only updates the handle's error counters, and returns the code
- * unchanged. */
+/* Creates or renews a worker record, and lists `running_job` (may be NULL) as started. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job)
 {
@@ -92,17 +90,20 @@ enum { CANCEL_POLL_MS = 800 };
 static void poll_cancellation(jobq__reservation *res)
 {
     const int64_t now = jobq__clock_mono_ms();
+    const bool is_delivered = res->worker_id[0] != '\0';
     jobq_batch *batch = &res->queue->batch;
     const jobq_record *record;
+    int rc;
 
-    if (res->lease_lost || res->cancel_request || !res->worker_id[0] ||
-        now - res->polled_mono_ms < CANCEL_POLL_MS)
+    if (res->lease_lost || res->cancel_request)
+        return; /* the answer is known already */
+    if (!is_delivered || now - res->polled_mono_ms < CANCEL_POLL_MS)
         return;
+
     res->polled_mono_ms = now;
     jobq__batch_reset(batch);
-    if (jobq__count_if_failed(
-            res->queue, jobq__store_list_reserved(res->queue->store,
-                                                  jobq__slice_text(res->worker_id), batch)) < 0)
+    rc = jobq__store_list_reserved(res->queue->store, jobq__slice_text(res->worker_id), batch);
+    if (jobq__count_if_failed(res->queue, rc) < 0)
         return;
 
     /* If the job is no longer among the worker's reserved jobs, its lease was lost. */
@@ -133,7 +134,8 @@ static void free_reservation(jobq_job *job)
 
 /* ---- progress and store access --------------------------------------------------------------- */
 
-/* Stores the job's progress. It is sent as a special settlement that leaves the job reserved. */
+/* Stores the job's progress, which shares a stored field with its result. It uses the request that
+ * otherwise ends an attempt (a "settlement"), but JOBQ_OP_PROGRESS leaves the job reserved. */
 static int store_progress(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -149,8 +151,10 @@ static int store_progress(jobq_job *job)
     jobq__job_settlement(job, &disposition, &settlement);
     settlement.stored_result = jobq__slice(res->result.p, res->result.n);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);
-    res->lease_lost = rc == 0 && settlement.result == JOBQ_ELEASE;
-    rc = rc < 0 ? rc : jobq__reservation_error(job, settlement.result);
+    if (rc == 0) { /* the store has answered, but may have refused */
+        res->lease_lost = settlement.result == JOBQ_ELEASE;
+        rc = jobq__reservation_error(job, settlement.result);
+    }
     return jobq__count_if_failed(res->queue, rc);
 }
 
@@ -168,14 +172,16 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 }
 
 /* `for_done` means that the connection was borrowed to let the caller complete the job in its own
- * database transaction. */
+ * database transaction. The library does not learn whether that commits, hence may_be_done. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__reservation *res = reservation_of(job);
 
     jobq__count_if_failed(res->queue, access->result);
-    res->lease_lost = res->lease_lost || access->result == JOBQ_ELEASE;
-    res->may_be_done = res->may_be_done || (for_done && access->result == 0);
+    if (access->result == JOBQ_ELEASE)
+        res->lease_lost = true;
+    if (for_done && access->result == 0)
+        res->may_be_done = true;
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */

@@ -82,14 +82,15 @@ static void exclude_paused(reserve_context *ctx)
             ctx->unpaused[ctx->unpaused_count++] = ctx->queues[i];
 }
 
-/* Selects the queues that are not paused, and returns 1 if there are any. Fetches normally report
- * pause changes. If all queues are paused there is no fetch, so the pauses are polled. */
+/* Selects the queues that are not paused, and returns 1 if there are any. The handle caches the
+ * pauses, and reloads them when a fetch reports a new control_version. */
 static int choose_queues(reserve_context *ctx)
 {
     int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     exclude_paused(ctx);
     if (rc == 0 && ctx->unpaused_count == 0) {
+        /* No fetch will follow and report a resume, so reload the cache if it is old. */
         rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
         exclude_paused(ctx);
     }
@@ -113,13 +114,17 @@ static int is_paused_now(reserve_context *ctx)
 /* Returns true if the last fetch reported a change that may have resumed a skipped queue. */
 static bool may_have_resumed(const reserve_context *ctx)
 {
-    return ctx->unpaused_count > 0 && ctx->unpaused_count < ctx->count &&
+    const bool has_fetched = ctx->unpaused_count > 0;
+    const bool has_skipped_queues = ctx->unpaused_count < ctx->count;
+
+    return has_fetched && has_skipped_queues &&
            ctx->control_version != ctx->queue->pauses.control_version;
 }
 
 /* ---- fetching -------------------------------------------------------------------------------- */
 
-/* Whether a limit or a pause makes the fetched job wait for the coordinator. */
+/* Whether a limit or a pause makes the fetched job wait for the coordinator. That also depends on
+ * the status that the fetch has reported for the job's queue. */
 static bool must_block(const jobq_exchange *fetch, const jobq_record *record)
 {
     bool result = false;
@@ -156,7 +161,8 @@ static int fill_reservation(jobq__reservation *res, jobq_record *record, int64_t
     int rc;
 
     res->admission = record->admission;
-    /* The coordinator must learn of the job's end if it counts against a limit or is in a flow. */
+    /* The coordinator must learn of the job's end if the job counts against a limit (it then has a
+     * `group`), or is in a flow (it is then `journaled`). */
     res->is_coordinated = record->group.p || record->journaled;
     res->cancel_request = record->cancel;
     res->waited_ms = jobq__metrics_wait_ms(record, now_ms);
@@ -277,17 +283,18 @@ static int mark_running(jobq__reservation *res)
     return rc < 0 ? rc : 1;
 }
 
-/* Releases the unique key of a job with unique_scope=until_started, reports the start of a
- * rate-limited job, and marks the job as running. Returns 1, 0 if its lease was lost, or an error
- * code. */
+/* Makes the writes that precede a start. Returns 1, 0 if the lease was lost, or an error code. */
 static int start_job(jobq__reservation *res)
 {
     const jobq_job *job = &res->job;
     int rc = 1;
 
+    /* With unique_scope=until_started, a duplicate of the job may be pushed from now on. */
     if (jobq__retry_frees_key(&job->policy, &job->counters))
         rc = jobq__undelivered_prepare_start(res, JOBQ_OP_FREE_KEY);
-    if (rc > 0 && res->admission & JOBQ_ADMISSION_RATE_LIMITED) {
+
+    /* A limit such as "10 per minute" counts that minute from the job's actual start. */
+    if (rc > 0 && (res->admission & JOBQ_ADMISSION_RATE_LIMITED)) {
         rc = jobq__undelivered_prepare_start(res, JOBQ_OP_STARTED);
         jobq__coordinate_after_settlement(res->queue, job->queue);
     }
@@ -320,6 +327,8 @@ static int deliver_or_give_up(reserve_context *ctx, const fetch_findings *findin
         return paused;
     if (paused || findings->fetch_again)
         return jobq__undelivered_requeue(ctx->res);
+
+    /* A job whose flow was cancelled ends here. If its flow is unreadable, it is postponed. */
     if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
                                 &ctx->res->job.counters, &rejection))
         return jobq__undelivered_settle(ctx->res, &rejection.disposition, rejection.outcome);
@@ -397,7 +406,7 @@ static int reserve_job(reserve_context *ctx)
 {
     int rc = 0;
 
-    if (ctx->queue->in_doubt_worker[0])
+    if (ctx->queue->in_doubt_worker[0]) /* an earlier call has abandoned its spare worker */
         rc = jobq__spare_worker_requeue_abandoned(ctx->queue, ctx->lease_ms);
     jobq__queue_flush_due_metrics(ctx->queue);
     if (rc == 0 && jobq__store_is_open(ctx->queue->store))
@@ -405,7 +414,10 @@ static int reserve_job(reserve_context *ctx)
                                       ctx->count, /* one_queue */ false);
     if (rc == 0)
         rc = fetch_with_maintenance(ctx);
-    if (rc < 0) /* the store may be down, in which case healthy workers lose their leases too */
+
+    /* If the store is down, healthy workers lose their leases too. Noting the failure gives them
+     * time to renew before this process recovers their jobs. */
+    if (rc < 0)
         jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
     return rc;
 }
@@ -439,6 +451,28 @@ static int init_queue_list(reserve_context *ctx, const char *const *names, size_
     return rc;
 }
 
+/* Like reserve_job, but allocates the reservation, and passes its job to the caller. */
+static int make_reservation(reserve_context *ctx, jobq_job **job_out)
+{
+    jobq_job *job;
+    int rc;
+
+    ctx->res = jobq__reservation_new(ctx->queue, ctx->lease_ms);
+    if (!ctx->res)
+        return JOBQ_ENOMEM;
+    job = &ctx->res->job;
+    rc = reserve_job(ctx);
+    if (rc <= 0) {
+        jobq_job_free(job);
+        return rc;
+    }
+
+    ctx->queue->counters[JOBQ__COUNT_RECEIVED]++;
+    ctx->queue->counters[JOBQ__COUNT_LAST_AGE] = job->delivered_at_ms - job->enqueued_at_ms;
+    *job_out = job;
+    return 1;
+}
+
 int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count, int64_t lease_ms,
                        jobq_job **job_out)
 {
@@ -451,22 +485,12 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
             JOBQ_EINVAL, "queue, queues and job_out must not be NULL, and count must be at most %d",
             QUEUES_MAX);
     rc = check_lease(lease_ms);
-    rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
-    ctx.res = rc == 0 ? jobq__reservation_new(queue, lease_ms) : NULL;
     if (rc == 0)
-        rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
+        rc = init_queue_list(&ctx, queues, count);
+    if (rc == 0)
+        rc = make_reservation(&ctx, job_out);
     jobq__free((void *)ctx.queues);
-    if (rc <= 0 || !ctx.res) {
-        jobq_job_free(ctx.res ? &ctx.res->job : NULL);
-        if (rc == 0)
-            jobq__error_clear();
-        return rc;
-    }
-
-    queue->counters[JOBQ__COUNT_RECEIVED]++;
-    queue->counters[JOBQ__COUNT_LAST_AGE] =
-        ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;
-    jobq__error_clear();
-    *job_out = &ctx.res->job;
-    return 1;
+    if (rc >= 0)
+        jobq__error_clear();
+    return rc;
 }

@@ -12,11 +12,11 @@
 #include "core/job/revision.h"
 
 /* Encodes the header (the stored options) for the retry into `out`. It is the job's header, with
- * the format, timeout, tags and sensitive arguments of the new message `given`. */
-static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
+ * the format, timeout, tags and sensitive arguments of the new message `revised`. */
+static int merge_headers(jobq_job *job, const jobq_push *revised, jobq__buf *out)
 {
     jobq__header header = job->header, changes;
-    const int rc = jobq__header_read(given->header, &job->arena, &changes);
+    const int rc = jobq__header_read(revised->header, &job->arena, &changes);
 
     if (rc < 0)
         return rc;
@@ -30,26 +30,27 @@ static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
     if (changes.sensitive.p)
         header.sensitive = changes.sensitive;
 
-    /* The framework has decided on this retry, so it must not use up the job's own tries: the job
-     * gets one extra try. A throttled attempt is not counted, and needs none. The extra tries so
-     * far are capped at the failures, because a manual retry resets the failures but not the
-     * header. */
+    /* The framework has decided on this retry, so it must not use up the job's own tries. Each such
+     * failure is offset by an extra try: after two of them, a job with tries=3 has 5.
+     *
+     * If an operator has since retried the job, its failures were reset to 0, and the old extra
+     * tries must go too. */
     if (header.extra_tries > job->counters.failures)
         header.extra_tries = job->counters.failures;
-    if (!job->is_throttled)
+    if (!job->is_throttled) /* an attempt that calls throttle() does not count as a failure */
         header.extra_tries++;
-    return jobq__header_write_for_body(out, &header, given->body);
+    return jobq__header_write_for_body(out, &header, revised->body);
 }
 
-/* Encodes `item` into job->revision. The size limit is that of a job's result, because a child
+/* Encodes `revised` into job->revision. The size limit is that of a job's result, because a child
  * process passes both to its worker in the same buffer. */
-static int set_revision(jobq_job *job, const jobq_push *item)
+static int set_revision(jobq_job *job, const jobq_push *revised)
 {
     const int64_t max_size = jobq__job_max_result(job);
     jobq__buf encoded = {0};
     int rc = 0;
 
-    jobq__revision_write(&encoded, item);
+    jobq__revision_write(&encoded, revised);
     if (encoded.n > (size_t)max_size) {
         rc = jobq__error_set(JOBQ_EPAYLOAD,
                              "the retry of job \"%s\" has %zu bytes, max_payload allows %lld",
@@ -68,7 +69,7 @@ static int set_revision(jobq_job *job, const jobq_push *item)
 int jobq_job_revise(jobq_job *job, jobq_message *message)
 {
     jobq__buf header = {0};
-    jobq_push item;
+    jobq_push revised;
     int rc;
 
     jobq__error_clear();
@@ -78,14 +79,14 @@ int jobq_job_revise(jobq_job *job, jobq_message *message)
     if (rc < 0)
         return rc;
 
-    rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &item);
+    rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &revised);
     if (rc < 0)
         return rc;
     if (!jobq__conf_is_set(message->options, priority))
-        item.priority = job->priority;
-    rc = merge_headers(job, &item, &header);
-    item.header = jobq__slice(header.n ? header.p : NULL, header.n);
-    rc = rc < 0 ? rc : set_revision(job, &item);
+        revised.priority = job->priority;
+    rc = merge_headers(job, &revised, &header);
+    revised.header = jobq__slice(header.n ? header.p : NULL, header.n);
+    rc = rc < 0 ? rc : set_revision(job, &revised);
     jobq__buf_free(&header);
     return rc;
 }

@@ -78,7 +78,7 @@ static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
         queue->counters[own_counter]++;
     else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
-    else if (!is_suspended && !has_other_cause)
+    else if (!is_suspended && !has_other_cause) /* given back, for example before it started */
         queue->counters[JOBQ__COUNT_REQUEUED]++;
 
     /* A released or suspended job also runs again, but only a failed one counts as retried. */
@@ -119,6 +119,7 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
     jobq__undo_review review;
     int rc;
 
+    /* Undos are stored with the job as "attachments". An ordinary job has none. */
     if (!jobq__undos_need_review(disposition, job->cause, job->policy.has_attachments))
         return 0;
     review = (jobq__undo_review){.queue = job->queue,
@@ -144,6 +145,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   const jobq__disposition *disposition, jobq_settlement *out)
 {
     jobq_job *job = &res->job;
+    const bool has_reached_application = res->worker_id[0] != '\0';
     jobq__ended_delivery ended = {.token = job->token,
                                   .id = jobq__slice_text(job->id),
                                   .queue = job->queue,
@@ -154,7 +156,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .outcome = outcome,
                                   .started_at_ms = job->delivered_at_ms,
                                   .revision = jobq__job_revision(job, outcome),
-                                  .started = res->worker_id[0] != '\0',
+                                  .started = has_reached_application,
                                   .failure_hook = !disposition->omits_failure_hook};
     char log[JOBQ__JOB_LOG_MAX];
 
@@ -276,7 +278,8 @@ static void finish_settlement(jobq__reservation *res, const jobq__disposition *d
 {
     const jobq_job *job = &res->job;
 
-    /* The job has died without running its undos. If it was cancelled meanwhile, they must run. */
+    /* A cancelled job must run its undos. This one has died without running them, so check whether
+     * a cancellation has arrived since the disposition was decided. */
     if (disposition->leaves_undos &&
         jobq__undo_if_cancelled(res->queue->store, jobq__slice_text(job->id)) < 0)
         jobq__error_clear(); /* the job is settled, and shows that its undos are pending */

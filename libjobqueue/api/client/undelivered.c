@@ -30,8 +30,9 @@ static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
     return rc < 0 ? rc : 0;
 }
 
-/* A job that has "undos" (functions that compensate its earlier work, as in a saga) may be retried
- * instead of dying, so that they can run. */
+/* Stores the decision about the job, which ends its reservation. If the job is to die but has
+ * "undos" (functions that compensate its earlier work, as in a saga), it may be retried instead, so
+ * that they can run. */
 int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *decided,
                              jobq_outcome outcome)
 {
@@ -49,7 +50,8 @@ int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *de
     rc = send_settlement(res, &settlement);
     if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
         res->queue->counters[JOBQ__COUNT_DEAD]++;
-        /* Without a worker, the `failed` callbacks of dead jobs would pile up in the store. */
+        /* A dead job's `failed` callback (its "hook") is queued for a worker. There may be no
+         * worker, so delete the old ones that nobody has run. */
         jobq__prune_expired_hooks(res->queue, res->job.queue, res->job.delivered_at_ms);
     }
     return rc;
@@ -98,6 +100,9 @@ int jobq__undelivered_block(jobq__reservation *res, const jobq__disposition *dis
     return rc;
 }
 
+/* Releases the job's unique key (JOBQ_OP_FREE_KEY), or reports its start to a rate limit
+ * (JOBQ_OP_STARTED). The job stays reserved. Returns 1 if it may start, 0 if its lease was lost, or
+ * an error code. */
 int jobq__undelivered_prepare_start(jobq__reservation *res, uint8_t op)
 {
     const jobq_job *job = &res->job;

@@ -42,6 +42,8 @@ static void handle_taken_alias(jobq__flow_alias *alias, jobq__txn *txn, jobq_sli
     alias->is_duplicate = true;
 }
 
+/* Does nothing if the alias is free, which it also is once its flow was deleted or has expired.
+ * Otherwise sets alias->is_duplicate or fails the transaction. */
 void jobq__flow_alias_check(jobq__flow_alias *alias, jobq__txn *txn)
 {
     jobq__flow_summary summary = {0};
@@ -87,8 +89,8 @@ static void store_under_lock(jobq__txn *txn, void *user_data)
     txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
     jobq__flow_alias_put(txn, jobq__slice_text(alias->name), jobq__slice_text(alias->flow_id));
     jobq__txn_merge(txn, flow->writes);
-    /* Respect the queue's capacity, and start again instead of waiting for a view's transaction. */
-    txn->commit.must_fit = txn->commit.no_wait = true;
+    txn->commit.must_fit = true; /* store nothing if the queue's capacity is exceeded */
+    txn->commit.no_wait = true;  /* start again instead of waiting for a view's transaction */
 }
 
 /* Handles an alias that another producer has written since it was found free. `stored` is
@@ -115,10 +117,11 @@ static void swap_alias(jobq__flow_alias *alias, jobq_queue *view, jobq__txn *scr
     jobq_slice ours, current = {0};
 
     jobq__flow_alias_put(scratch, jobq__slice_text(alias->name), jobq__slice_text(alias->flow_id));
-    ours = jobq__txn_get(scratch, key);
+    ours = jobq__txn_get(scratch, key); /* reads back the value that was just encoded */
     if (scratch->error || alias->is_duplicate)
         return;
 
+    /* Replace `previous` with `ours`. `current` is the value afterwards, and shows who has won. */
     jobq__txn_fail(scratch, jobq__view_swap_key(view, scratch->queue, (jobq_kv){key, ours},
                                                 previous, &scratch->batch, &current));
     if (scratch->error || jobq__slice_equal(current, ours))

@@ -30,8 +30,8 @@ static jobq__flow_summary discarded_summary(jobq_slice id)
                                 .kind = JOBQ_FLOW_UNKNOWN,
                                 .state = JOBQ_FLOW_CANCELLED,
                                 .keep_for_ms = JOBQ__KEEP_DISCARDED_MS,
-                                .is_discarded = true,
-                                .is_sealed = true,
+                                .is_discarded = true, /* it ignores all events */
+                                .is_sealed = true,    /* it expects no more members */
                                 .created_at_ms = jobq__flow_id_time_ms(id)};
 }
 
@@ -65,6 +65,7 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
         jobq__txn_fail(txn, fail_finished(event->flow, (jobq_flow_state)summary.state));
         return;
     }
+    /* A flow that was stopped before, and only waits for its last members, keeps its state. */
     if (!jobq__flow_is_stopped(&summary))
         summary.state = JOBQ_FLOW_CANCELLED;
     jobq__flow_summary_put(txn, &summary);
@@ -83,7 +84,7 @@ static int apply_pending_retries(jobq__store *store, jobq_slice home, jobq_slice
     jobq__txn_init(&txn, store, home);
     if (jobq__flow_summary_get(&txn, id, &summary)) {
         while (jobq__flow_next_queue(&summary.queues, &queue)) {
-            queue = jobq__txn_copy(&txn, queue);
+            queue = jobq__txn_copy(&txn, queue); /* adds a terminating NUL */
             if (!queue.p)
                 break;
             jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);

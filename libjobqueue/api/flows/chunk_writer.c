@@ -152,7 +152,7 @@ static int drop_chunk_if_stopped(jobq__chunk_writer *writer)
 }
 
 /* Only the first chunk writes the summary, which then belongs to the coordinator. This event tells
- * the coordinator how to update it. */
+ * the coordinator how to update it. All types of event share the fields `index` and `count`. */
 static void add_progress_event(jobq__chunk_writer *writer, int64_t members_so_far, bool is_first,
                                bool is_last)
 {
@@ -213,7 +213,7 @@ static int describe_commit_error(jobq__chunk_writer *writer, int rc)
 
     if (rc == JOBQ_EFULL)
         return jobq__capacity_error(writer->queue, writer->txn.queue, &(jobq__full_queue){0});
-    if (rc == JOBQ_EEXISTS)
+    if (rc == JOBQ_EEXISTS) /* the alias is taken, and the error already names its owner */
         return rc;
     if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
         return jobq__error_nomem();
@@ -235,15 +235,16 @@ static int commit_chunk(jobq__chunk_writer *writer, jobq__flow_alias *alias)
     if (alias->is_duplicate)
         return 0;
 
-    writer->has_stored_chunk |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
+    if (rc == 0 || jobq__queue_error_is_ambiguous(rc)) /* a lost reply may hide a success */
+        writer->has_stored_chunk = true;
     if (rc != 0)
         return describe_commit_error(writer, rc);
     jobq__counters_of(writer->queue)[JOBQ__COUNT_PUSHED] += (int64_t)writer->job_count;
     return 0;
 }
 
-/* Applies the home queue's pending events now. A view leaves that to the workers, because its
- * writes are not visible until the application commits. */
+/* Applies the home queue's pending events now. With a timeout of 0, it makes a single pass. A view
+ * leaves this to the workers, because its writes are invisible until the application commits. */
 static void run_coordinator(const jobq__chunk_writer *writer, int64_t timeout_ms)
 {
     if (!is_view(writer->queue))
@@ -251,26 +252,40 @@ static void run_coordinator(const jobq__chunk_writer *writer, int64_t timeout_ms
                                    timeout_ms);
 }
 
+/* Whether the chunk asks for something that only the coordinator can do. */
+static bool has_work_for_coordinator(const jobq__chunk_writer *writer, bool is_first, bool is_last)
+{
+    const bool must_forward_jobs = writer->events.count > 0;
+    const bool must_seal_stored_summary = is_last && !is_first;
+    const bool must_finish_empty_flow = is_last && is_first && writer->job_count == 0;
+
+    return must_forward_jobs || must_seal_stored_summary || must_finish_empty_flow;
+}
+
 int jobq__chunk_write(jobq__chunk_writer *writer, const jobq__flow_summary *summary,
                       jobq__flow_alias *alias, bool is_last)
 {
     const bool is_first = !writer->has_stored_chunk;
-    const bool has_several_chunks = !(is_first && is_last);
-    int rc = is_first ? 0 : drop_chunk_if_stopped(writer);
-    /* Only the coordinator forwards jobs to other queues, and finishes an empty flow. This process
-     * then runs it, because the home queue may have no worker. */
-    const bool needs_coordinator = writer->events.count > 0 || (is_last && writer->job_count == 0);
+    bool needs_coordinator;
+    int rc = 0;
 
     if (is_first)
         add_summary(writer, *summary, is_last);
+    else
+        rc = drop_chunk_if_stopped(writer);
     if (rc >= 0)
         rc = check_capacities(writer);
-    if (has_several_chunks || needs_coordinator)
+    if (rc < 0)
+        return jobq__count_if_failed(writer->queue, rc);
+
+    /* The common flow, with one chunk and one queue, needs no event: its summary is complete. */
+    needs_coordinator = has_work_for_coordinator(writer, is_first, is_last);
+    if (needs_coordinator || !is_last)
         add_progress_event(writer, summary->created, is_first, is_last);
-    if (rc >= 0)
-        rc = commit_chunk(writer, alias);
-    jobq__count_if_failed(writer->queue, rc); /* for the metrics */
-    if (rc == 0 && (needs_coordinator || (is_last && has_several_chunks)))
+    rc = jobq__count_if_failed(writer->queue, commit_chunk(writer, alias));
+
+    /* This process runs the coordinator itself, because the home queue may have no worker. */
+    if (rc == 0 && needs_coordinator)
         run_coordinator(writer, /* timeout_ms */ 0);
     return rc;
 }

@@ -33,7 +33,9 @@ struct jobq_flow {
     size_t shared_tags_n;
 
     jobq__chunk_writer writer;
-    jobq__push_tracker tracker; /* for jobq_flow_next_stored, if tracks_members is set */
+    /* If tracks_members is set, this remembers the members, so that jobq_flow_next_stored can
+     * report each one to the caller once it is stored. */
+    jobq__push_tracker tracker;
     bool tracks_members;
     bool is_dry_run;
     bool is_closed;    /* no member can be added, after the commit or a failure */
@@ -125,7 +127,8 @@ void jobq_flow_track_members(jobq_flow *flow)
         flow->tracks_members = true;
 }
 
-/* Members are only validated in a dry run, and if an earlier flow has the same alias. */
+/* Nothing is stored in a dry run, or if an earlier flow has the same alias. The members are still
+ * validated. */
 static bool stores_members(const jobq_flow *flow)
 {
     return !flow->is_dry_run && !flow->alias.is_duplicate;
@@ -146,6 +149,7 @@ static int prepare_job(jobq_flow *flow, jobq_message *message, const char *key, 
 static int add_callbacks(jobq_flow *flow, bool is_last)
 {
     jobq__flow_summary *summary = &flow->summary;
+    const bool knows_all_members = is_last || summary->kind != JOBQ_FLOW_BATCH;
 
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
         const int64_t index = JOBQ__FIRST_CALLBACK_INDEX + which;
@@ -155,10 +159,9 @@ static int add_callbacks(jobq_flow *flow, bool is_last)
 
         if (!flow->callbacks[which])
             continue;
-        /* A callback inherits the tags that all members share, which are known only if all have
-         * been added. With own_kind_wins, its own "customer:43" excludes an inherited
-         * "customer:42". */
-        if (is_last || summary->kind != JOBQ_FLOW_BATCH)
+        /* A callback inherits the tags that all members share. With own_kind_wins, a callback
+         * tagged "customer:43" does not also get "customer:42". */
+        if (knows_all_members)
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
         rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push);
@@ -176,7 +179,8 @@ static int add_callbacks(jobq_flow *flow, bool is_last)
  * flow. */
 static int finish_chunk(jobq_flow *flow, bool is_last)
 {
-    int rc = flow->writer.has_stored_chunk ? 0 : add_callbacks(flow, is_last);
+    const bool is_first = !flow->writer.has_stored_chunk;
+    int rc = is_first ? add_callbacks(flow, is_last) : 0;
 
     if (rc == 0 && stores_members(flow))
         rc = jobq__chunk_write(&flow->writer, &flow->summary, &flow->alias, is_last);
@@ -237,10 +241,13 @@ static int begin_flow(jobq_flow *flow, const char *queue, const char *name)
 /* Reduces flow->shared_tags to those that one more member also has. */
 static void narrow_shared_tags(jobq_flow *flow, jobq_slice tags, bool is_first)
 {
-    if (is_first && tags.n > 0)
-        memcpy(flow->shared_tags, tags.p, tags.n);
-    flow->shared_tags_n =
-        is_first ? tags.n : jobq__tags_intersect(flow->shared_tags, flow->shared_tags_n, tags);
+    if (is_first) {
+        if (tags.n > 0)
+            memcpy(flow->shared_tags, tags.p, tags.n);
+        flow->shared_tags_n = tags.n;
+    } else {
+        flow->shared_tags_n = jobq__tags_intersect(flow->shared_tags, flow->shared_tags_n, tags);
+    }
 }
 
 static int add_to_batch(jobq_flow *flow, const jobq_push *push, jobq_slice tags)
@@ -262,7 +269,7 @@ static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_cou
     const int rc = jobq__push_tracker_add(&flow->tracker, push, has_dependencies);
 
     if (rc < 0)
-        flow->is_closed = true; /* the member was added, but is not counted */
+        flow->is_closed = true; /* the member cannot be taken back, so prevent a commit */
     return rc;
 }
 
@@ -316,6 +323,8 @@ static int store_graph(jobq_flow *flow)
 
     for (size_t i = 0; i < graph->count; i++)
         narrow_shared_tags(flow, graph->members[i].tags, /* is_first */ i == 0);
+
+    /* The first chunk is still empty. Begin it again, because an old chunk counts as full. */
     jobq__chunk_begin(&flow->writer);
     for (size_t i = 0; i < graph->count && rc == 0; i++) {
         rc = finish_chunk_if_full(flow);

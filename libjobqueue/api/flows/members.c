@@ -14,8 +14,8 @@
  * a chain or graph. orchestration/flows/format.h defines these records.
  *
  * A member that has a job is in that job's state. The states of the others are "waiting" (not
- * enqueued yet), "done", "skipped" (will never run), "deleted" (failed, and its dead job is gone)
- * and "unreadable" (a record is damaged).
+ * enqueued yet), "done", "skipped" (will never run, or was erased with a person's data), "deleted"
+ * (failed, and its dead job is gone) and "unreadable" (a record is damaged).
  *
  * A member has two numbers. Its position (0, 1, 2, ...) is its place in the list. Its index
  * identifies its records, and is in a separate range if the member was added to a running flow.
@@ -152,9 +152,9 @@ static bool fill_from_job(listing *list, jobq_flow_member *member, int64_t index
  *
  * - A batch stores no result for a job that returned nothing. It enqueues its members in order,
  *   however, and `started` counts them.
- * - In a chain or graph, a member lacks all three records between the end of its job and the
- *   storing of its result. That is the explanation if the flow's creator has stored all members
- *   (is_sealed) and the flow has not finished. */
+ * - In a chain or graph, the result is stored a moment after the job has ended. While the flow is
+ *   unfinished, the member is taken to be in that gap. The exception is a flow that is still being
+ *   created (not yet "sealed"), where the member's node may not have been written. */
 static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 {
     if (summary->kind == JOBQ_FLOW_BATCH)
@@ -278,8 +278,8 @@ static void append_member(listing *list, jobq_flow_member member)
     list->out->items[list->out->count++] = member;
 }
 
-/* Examines `count` members, and appends the wanted ones to the output. Their results and nodes are
- * read in one round trip. */
+/* Examines `count` members, and appends the wanted ones to the output. A result is stored under the
+ * member's key, so the outline is read first. All results and nodes then take one round trip. */
 static void read_members(listing *list, int64_t first_position, size_t count)
 {
     jobq_flow_member members[JOBQ__OUTLINE_PAGE] = {0};
@@ -309,7 +309,7 @@ static void read_members(listing *list, int64_t first_position, size_t count)
 
 /* Fills list->out with the matching members after the position `cursor`. Results and nodes can be
  * large, so it reads them in groups and frees each group's transaction before the next. */
-static int read_page(jobq__txn *flow_txn, listing *list, int64_t cursor)
+static int fill_output(jobq__txn *flow_txn, listing *list, int64_t cursor)
 {
     const int64_t last = list->summary->created + list->summary->added - 1;
     int rc = 0;
@@ -317,8 +317,7 @@ static int read_page(jobq__txn *flow_txn, listing *list, int64_t cursor)
     if (selects_failures(list) && list->summary->failed == 0)
         return 0;
     while (cursor < last && list->out->count < list->out->limit && rc == 0) {
-        const int64_t count =
-            last - cursor < JOBQ__OUTLINE_PAGE ? last - cursor : JOBQ__OUTLINE_PAGE;
+        const int64_t count = jobq__min(last - cursor, JOBQ__OUTLINE_PAGE);
 
         jobq__txn_init(&list->txn, flow_txn->store, flow_txn->queue);
         read_members(list, cursor + 1, (size_t)count);
@@ -355,7 +354,7 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     jobq__error_clear();
     if (!queue || !members_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
-    if (state && strcmp(state, "running") == 0)
+    if (state && strcmp(state, "running") == 0) /* the users' name for "reserved" */
         state = jobq_state_name(JOBQ_RESERVED);
     rc = state ? check_state(state) : 0;
     if (rc < 0)
@@ -380,7 +379,7 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     if (rc == 0) {
         listing list = {.summary = &summary, .wanted_state = state, .out = members};
 
-        rc = read_page(&txn, &list, after);
+        rc = fill_output(&txn, &list, after);
     }
     jobq__txn_free(&txn);
     if (rc < 0) {

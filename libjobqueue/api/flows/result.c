@@ -38,10 +38,10 @@ static int fail_result(int code, jobq_slice id, const char *key, const char *pro
                                    (const char *)id.p, problem, detail);
 }
 
-/* Converts a member's stored result into *result_out, whose memory `out` owns. `value` may instead
- * be a marker that says why there is no result, which gives an error. No value means a null
+/* Converts a member's stored result into *result_out, which is allocated in `memory`. `value` may
+ * instead be a marker that says why there is no result, which gives an error. No value means a null
  * result. */
-static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_batch *out,
+static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_batch *memory,
                          jobq_flow_result *result_out)
 {
     jobq__stored_result stored = {0};
@@ -55,7 +55,7 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
     if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
         return fail_result(JOBQ_EPAYLOAD, id, key,
                            "has a result that is damaged or was written by a later version", "");
-    if (value.p && !jobq__stored_result_read(value, &out->arena, &stored))
+    if (value.p && !jobq__stored_result_read(value, &memory->arena, &stored))
         return fail_result(JOBQ_EPAYLOAD, id, key, "is done, but its result was not recorded", "");
     if (stored.error.p)
         return fail_result(JOBQ_EPAYLOAD, id, key,
@@ -74,7 +74,7 @@ static jobq_slice result_location(jobq__txn *txn, jobq_slice id, const char *key
 }
 
 static int read_member_result(jobq__txn *txn, jobq_slice id, const jobq__flow_summary *summary,
-                              const char *key, jobq_batch *out, jobq_flow_result *result_out)
+                              const char *key, jobq_batch *memory, jobq_flow_result *result_out)
 {
     const jobq_slice value = jobq__member_result_get(txn, result_location(txn, id, key));
 
@@ -83,12 +83,13 @@ static int read_member_result(jobq__txn *txn, jobq_slice id, const jobq__flow_su
     /* A batch does not store null results, so a missing value is no error for its members. */
     if (!value.p && !is_batch_member(summary, key))
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
-    return decode_result(id, key, value, out, result_out);
+    return decode_result(id, key, value, memory, result_out);
 }
 
 /* Reads a chain's result when no member was named. The member at index 3 gets the result of member
- * 2. A reader that is not one of the chain's original members gets the last member's result. */
-static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, jobq_batch *out,
+ * 2. Any other `reader` (a callback, a job added to the running chain, or a caller outside it) gets
+ * the last member's result. */
+static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, jobq_batch *memory,
                                 jobq_flow_result *result_out)
 {
     const bool is_original_member = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
@@ -97,7 +98,9 @@ static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, j
     char key[24];
     int rc;
 
-    if (is_original_member) /* read the result in the same round trip as the summary */
+    /* Read the result in the same round trip as the summary. The members of a chain have no labels,
+     * so the key is made from the index. */
+    if (is_original_member)
         jobq__txn_prefetch(txn, jobq__member_result_key(txn, id, jobq__slice(NULL, 0), reader - 1));
     rc = jobq__flow_load(txn, id, &summary);
     if (rc < 0)
@@ -108,7 +111,7 @@ static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, j
         return jobq__error_invalid("key", "the key of a member is required, except for the "
                                           "previous member of a chain");
     jobq__format(key, sizeof(key), "%lld", (long long)position);
-    return read_member_result(txn, id, &summary, key, out, result_out);
+    return read_member_result(txn, id, &summary, key, memory, result_out);
 }
 
 /* `reader` is the index of the member that asks, or -1 for a caller outside the flow. */

@@ -32,7 +32,7 @@ typedef struct {
     /* The progress. */
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
     int64_t affected;
-    bool has_pending_undos; /* a job was not deleted, because it must first reverse its steps */
+    bool has_pending_undos; /* a job was kept, as it must still undo its work (as in a saga) */
 } dead_job_iterator;
 
 static bool should_update(const dead_job_iterator *iterator, jobq_slice job_id, bool was_cancelled)
@@ -80,7 +80,8 @@ static int update_page(dead_job_iterator *iterator, jobq__txn *txn)
     int rc;
 
     if (iterator->last_id[0]) {
-        /* `from` is inclusive. The id with its terminating NUL sorts just after the id itself. */
+        /* `from` is inclusive. All ids have the same length, so the array is exactly the id and a
+         * NUL, which sorts just after the id itself. */
         const jobq_slice after_last = jobq__slice(iterator->last_id, sizeof(iterator->last_id));
 
         range.from = jobq__member_dead_key(txn, iterator->flow_id, after_last);
@@ -147,18 +148,20 @@ static void catch_up_queues(const dead_job_iterator *iterator)
 static void expire_flow(jobq__txn *txn, void *user_data)
 {
     jobq__loaded_flow flow = {.id = *(const jobq_slice *)user_data};
+    const jobq__task deletion = {.type = JOBQ__TASK_EXPIRE, .flow = &flow};
 
     if (!jobq__flow_summary_get(txn, flow.id, &flow.summary) || flow.summary.finished_at_ms == 0)
         return;
     flow.summary.keep_for_ms = 0;
     flow.summary.expires_at_ms = txn->now_ms;
     jobq__flow_summary_put(txn, &flow.summary);
-    jobq__task_defer(&(jobq__flow_updater){.txn = txn},
-                     &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = &flow}, txn->now_ms);
+    jobq__task_defer(&(jobq__flow_updater){.txn = txn}, &deletion, /* at_ms */ txn->now_ms);
 }
 
-/* Deletes a finished flow. Returns 1, 0 if the flow has to stay, or an error code. A flow of
- * unknown kind stays because it is unreadable, or makes workers skip its members (cancel.c). */
+/* Deletes a finished flow. Returns 1, 0 if the flow has to stay, or an error code.
+ *
+ * The kind is unknown if the summary is unreadable, or is the placeholder that cancel.c stores for
+ * an unreadable one. Workers need that placeholder to skip the members still in the queues. */
 static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *status)
 {
     int rc = 0;
@@ -175,7 +178,8 @@ static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *stat
 }
 
 /* Implements an operator's retry or deletion that was given the id of a flow instead of a job.
- * Returns the number of affected jobs, or an error code. */
+ * In update.states, DEAD selects the flow's dead jobs, and DONE selects the finished flow itself,
+ * for deletion. Returns the number of affected jobs, or an error code. */
 int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
                           jobq__page_updater updater, void *context)
 {

@@ -88,6 +88,7 @@ static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_me
                           jobq_push *push)
 {
     const jobq__flow_link link = {.id = job->header.flow.id, .home = job->header.flow.home};
+    const int64_t max_payload = job->max_result; /* one option limits both sizes */
     int rc;
 
     if (!message)
@@ -101,8 +102,7 @@ static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_me
     message->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
 
     /* The flow assigns the real index and id later, when it receives the member. */
-    rc = jobq__member_prepare(store, message, job->queue.p, job->max_result, link, /* index */ 0,
-                              push);
+    rc = jobq__member_prepare(store, message, job->queue.p, max_payload, link, /* index */ 0, push);
     message->id[0] = '\0';
     return rc;
 }
@@ -160,7 +160,8 @@ static int check_can_add(const jobq_job *job, jobq_message *const *messages, siz
     return 0;
 }
 
-/* Validates all messages before it sends any, so that an invalid one adds nothing. */
+/* Validates all messages before it sends any, so that an invalid one adds nothing. The first loop
+ * keeps no output, so send_members prepares each message again. */
 static int add_members(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
                        size_t n)
 {

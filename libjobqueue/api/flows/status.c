@@ -34,7 +34,10 @@ static void copy_string(char *out, size_t size, jobq_slice from)
 }
 
 /* The summary counts the members that the flow was `created` with, those `added` while it ran, and
- * those `started` (enqueued) so far. Its `dead` includes cancelled jobs, unlike the status. */
+ * those `started` (enqueued) so far.
+ *
+ * A member counts as `failed` even after its job was deleted, whereas `dead` counts the dead jobs
+ * that exist now. The store also keeps cancelled jobs as dead, but the status leaves them out. */
 static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, jobq_slice home)
 {
     jobq_flow_status status = {.kind = (jobq_flow_kind)summary->kind,
@@ -115,7 +118,8 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
     jobq_batch queues = {0};
     int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
 
-    rc = rc < 0 ? rc : jobq__flow_not_found(id);
+    if (rc >= 0)
+        rc = jobq__flow_not_found(id); /* the result unless one of the queues has the flow */
     for (const jobq_record *listed = queues.first; listed && rc == JOBQ_ENOTFOUND;
          listed = listed->next)
         if (jobq__flow_may_be_in(id, listed->queue))

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores or removes one "rule" of a queue: a limit, or a pause of some jobs. Its "subject" says
- * which jobs it covers, such as a job name or a group (a label like "tenant-7"). add_writes has the
- * steps:
+ * which jobs it covers, such as a job name or a group (a label like "tenant-7"). An `item` is a
+ * rule together with its subject. add_writes has the steps:
  *
  * 1. Replace the stored rule. The limit of a single group has a key of its own. All other rules of
  *    a queue are in one sorted record, the "shared rules".
@@ -33,6 +33,7 @@ static bool is_removal(const jobq__rule_change *change)
     return jobq__rule_is_empty(&change->item.rule);
 }
 
+/* The limit of the whole queue has no kind of its own. It is a group limit without a group. */
 static bool is_queue_limit(const jobq__rule_change *change)
 {
     return change->item.kind == JOBQ__BY_GROUP && !change->item.subject.p;
@@ -97,12 +98,13 @@ static int check_room(const jobq__txn *txn, const jobq__shared_rules *rules,
                       const jobq__rule_change *change)
 {
     const int max = max_rules(change);
+    const bool is_array_full = rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS;
     int same_type_count = 0;
 
     for (size_t i = 0; i < rules->count; i++)
         if (is_pause(&rules->items[i].rule) == change->is_pause)
             same_type_count++;
-    if (same_type_count >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
+    if (same_type_count >= max || is_array_full)
         return jobq__error_invalid(
             "group", "queue \"%.*s\" already has the maximum of %d %s", (int)txn->queue.n,
             (const char *)txn->queue.p, max,
@@ -244,6 +246,8 @@ int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__ru
     return rc < 0 ? rc : progress.changed;
 }
 
+/* An application may set the same limit in every web request. A trial run finds out whether
+ * anything would change, so that those calls do not take the lock that workers need. */
 int jobq__rule_change_apply_if_needed(jobq__store *store, jobq_slice queue,
                                       const jobq__rule_change *change)
 {

@@ -6,7 +6,8 @@
  * - The limit of one group (a label given at the push, such as "tenant-7") has its own key in the
  *   queue's key-value data. There can be many, so they are read in pages.
  * - One record per queue, the "shared rules", has the queue's other limits and the pauses of some
- *   of its jobs. These select jobs by name, tag, argument or group, as in the prefix "tenant-*".
+ *   of its jobs. These select jobs by name, tag or argument (a "selector"), or by group, as in the
+ *   prefix "tenant-*".
  * - The pauses of whole queues and of workers are in one list for the whole store.
  *
  * The key-value data is read through a jobq__txn, which fetches all prefetched keys in one store
@@ -92,6 +93,7 @@ static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule 
         /* A job uses a limit as soon as it is let through ("admitted"), even before it starts. In a
          * group that runs in order, a job also keeps its place while it waits for a retry. */
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
+        /* Admitted jobs that have yet to start, and those that have started within `per_ms`. */
         .rate_used = usage ? usage->unstarted + usage->started : -1};
 
     jobq__buf_add(&list->items, &limit, sizeof(limit));
@@ -113,7 +115,7 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_stat
             continue;
         if (item->kind == JOBQ__BY_PREFIX) { /* each matching group is counted separately */
             add_rule(list, txn, item, NULL);
-        } else { /* a "selector": a job name, tag or argument */
+        } else { /* a selector; state->lanes has the counters of all selectors */
             const jobq__usage usage =
                 jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
 
@@ -145,7 +147,7 @@ static const char *add_page_of_limits(jobq_limits *list, jobq__txn *txn, const c
         page.from = jobq__group_rule_key(txn, jobq__slice(after, strlen(after) + 1));
     jobq__txn_prefetch_range(txn, &page);
     jobq__queue_state_prefetch(txn);
-    jobq__queue_state_load(txn, &state);
+    jobq__queue_state_load(txn, &state); /* this store call also fills `page` */
     if (!after)
         add_shared_rules(list, txn, &state);
 

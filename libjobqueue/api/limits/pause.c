@@ -5,7 +5,7 @@
  *
  * A pause comes from an operator, or from a handler that calls throttle(), for example after an API
  * has answered "429 Too Many Requests". It is stored as a "rule", in one record with the queue's
- * limits (the "shared rules").
+ * limits (the "shared rules"). The rule's "subject" says which jobs it covers.
  */
 #include "api/limits/pause.h"
 
@@ -31,6 +31,7 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
     return rc < 0 ? rc : 0;
 }
 
+/* `name` is the name of the queue, and `n` is its length. */
 int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                     int64_t ttl_ms, jobq_attribution attribution)
 {
@@ -42,13 +43,13 @@ int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector
 
 /* Returns JOBQ_EINCOMPLETE if a group or prefix that was just resumed is still covered by another
  * pause, as "tenant-7" is by "tenant-*". */
-static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice group)
+static int check_groups_resumed(jobq_queue *queue, jobq_slice queue_name, jobq_slice group)
 {
     jobq__shared_rules rules;
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, queue->store, name);
+    jobq__txn_init(&txn, queue->store, queue_name);
     jobq__shared_rules_load(&txn, &rules);
     rc = jobq__count_if_failed(queue, txn.error);
     for (size_t i = 0; i < rules.count && rc == 0; i++) {
@@ -67,7 +68,7 @@ static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice g
 
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    jobq__rule_change change = {.is_pause = true};
+    jobq__rule_change change = {.is_pause = true}; /* its empty rule removes the stored one */
     const int rc = jobq__subject_parse(name, n, jobs, &change.item);
     int removed;
 
@@ -98,9 +99,9 @@ static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_m
     /* Limits may have given the stored job an internal group, or added a suffix to its own. Use
      * only the name that the application gave. */
     if (rc == 0 && jobq__group_is_user_defined(stored->group)) {
-        const jobq_slice name = jobq__lane_group(stored->group);
+        const jobq_slice given = jobq__lane_group(stored->group);
 
-        jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);
+        jobq__format(group, sizeof(group), "%.*s", (int)given.n, (const char *)given.p);
         jobs = (jobq_selector){.group = group};
     }
     return store_pause(store, job->queue, jobs, change);

@@ -5,6 +5,9 @@
  *
  * A limit is for the whole queue `name`, unless `jobs` selects a job name, a tag, an argument, a
  * group (a label given at the push, such as "tenant-7"), or a prefix of groups ("tenant-*").
+ *
+ * Groups have two more options: `weight` is a group's share of the job starts, and `ordered` makes
+ * its jobs run one at a time, in order.
  */
 #include "api/limits/change.h"
 #include "api/limits/subject.h"
@@ -78,7 +81,7 @@ int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
 
 int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    jobq__rule_change change = {0};
+    jobq__rule_change change = {0}; /* an empty rule removes the stored one */
     int rc = jobq__subject_parse(name, n, jobs, &change.item);
 
     if (rc < 0)

@@ -3,9 +3,10 @@
  * Internal methods that PHP and Python offer to the framework adapters and test helpers. They are
  * independent of each other.
  *
- * The table at the end gives each method's name, function and parameters (table.h). A function
- * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
- * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The table at the end gives each method's name, its function, whether it returns ONE value or a
+ * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
+ * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
+ * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
  */
 #include "api/admin/cancelled_batches.h"
 #include "api/admin/external_records.h"
@@ -33,8 +34,7 @@ static int undo_writes(operation_call *call)
 }
 
 /* Marks a framework's own batch as cancelled, so that retrying its jobs fails with `reason`. A null
- * reason removes the mark. jobq__count_if_failed updates the Queue's error counter, and passes the
- * result on. */
+ * reason removes the mark. */
 static int refuse_batch_retries(operation_call *call)
 {
     return jobq__count_if_failed(
@@ -58,15 +58,15 @@ static int find_short_history(operation_call *call)
 {
     jobq_history history;
     int64_t now_ms = 0;
+    bool has_evicted_in_period;
     int rc = jobq_queue_history(call->handle, /* name */ NULL, &history);
 
     if (rc >= 0)
         rc = jobq__store_now(call->handle->store, &now_ms);
     if (rc < 0)
         return rc;
-    jobq__emit_string(
-        call->out, NULL,
-        now_ms - history.evicted_until_ms < call->duration.integer ? history.evicted_queue : "");
+    has_evicted_in_period = now_ms - history.evicted_until_ms < call->duration.integer;
+    jobq__emit_string(call->out, NULL, has_evicted_in_period ? history.evicted_queue : "");
     return 0;
 }
 
@@ -76,6 +76,7 @@ static int find_short_history(operation_call *call)
  * Emits that value, given A's `id`, its `arguments` as a JSON object, and its own `origin`. */
 static int format_origin(operation_call *call)
 {
+    /* jobq__origin_write takes a stored job, so build the part of A's header that it needs. */
     const jobq__pair inherited = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
                                   jobq__slice(TEXT(call->origin))};
     const jobq__header header = {

@@ -2,9 +2,10 @@
  *
  * The methods of PHP's and Python's Queue that find, await, cancel, retry and delete jobs.
  *
- * The table at the end gives each method's name, function and parameters (table.h). A function
- * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
- * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The table at the end gives each method's name, its function, whether it returns ONE value or a
+ * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
+ * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
+ * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
  *
  * A negative return value becomes an exception. The function can then emit properties for that
  * exception instead of a result, such as the ids that were not found.
@@ -39,6 +40,13 @@ static int fail_with_ids(operation_call *call, const char *const *ids, size_t n,
     return JOBQ_ENOTFOUND;
 }
 
+static int fail_with_unknown_id(operation_call *call)
+{
+    const int results[] = {JOBQ_ENOTFOUND};
+
+    return fail_with_ids(call, &call->id.string, 1, results);
+}
+
 static int find_job(operation_call *call)
 {
     jobq_info *job = NULL;
@@ -59,11 +67,12 @@ static void emit_step(const jobq_step_info *step, void *user_data)
     end_map(call);
 }
 
+/* A step is a part of a handler whose result is stored, so that a retry does not repeat it. */
 static int list_steps(operation_call *call)
 {
     const int rc = jobq_queue_steps(call->handle, call->id.string, emit_step, call);
 
-    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
+    return rc == JOBQ_ENOTFOUND ? fail_with_unknown_id(call) : rc;
 }
 
 /* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
@@ -81,7 +90,7 @@ static int fail_dead(operation_call *call, const char *reason, const jobq_info *
     return jobq__error_restore(&error);
 }
 
-static int reply_result(operation_call *call, const jobq_info *job)
+static int emit_result(operation_call *call, const jobq_info *job)
 {
     const char *error = NULL;
     size_t n = 0;
@@ -101,7 +110,7 @@ static int wait_for_job(operation_call *call, int64_t timeout_ms)
     int rc = jobq_queue_wait(call->handle, TEXT(call->id), timeout_ms, &job);
 
     if (rc == 0)
-        rc = reply_result(call, job);
+        rc = emit_result(call, job);
     else if (rc == JOBQ_EDEAD)
         rc = fail_dead(call, jobq_info_text(job, JOBQ_INFO_REASON, NULL), job);
     jobq_info_free(job);
@@ -132,7 +141,7 @@ static int wait_for_end(operation_call *call)
 
     while (rc == JOBQ_EINTR)
         rc = wait_for_job_or_flow(call, /* timeout_ms */ 0);
-    return rc == JOBQ_ENOTFOUND ? fail_with_ids(call, &call->id.string, 1, &rc) : rc;
+    return rc == JOBQ_ENOTFOUND ? fail_with_unknown_id(call) : rc;
 }
 
 /* Builds the filter from the arguments. An explicit newer_than of 0 becomes 1 ms, because in a
@@ -176,8 +185,7 @@ static int list_jobs(operation_call *call)
     return jobq_scan_finish(scan, NULL);
 }
 
-/* Builds a bulk cancellation, retry or deletion. Some options concern steps, the parts of a handler
- * whose results are stored:
+/* Builds a bulk cancellation, retry or deletion. Some options are specific to one kind:
  *
  *     step, fresh   a retry runs the job again from this step, or from the beginning
  *     without_undo  a deletion includes jobs that may still have to compensate for their steps
@@ -210,7 +218,8 @@ static int fail_with_key_conflict(operation_call *call, const char *id)
 
 /* Returns the final result of an action that has returned `rc`. It is an error if some jobs could
  * not be processed. An action by filter reports a unique key conflict in conflict_id, and an action
- * by ids has a code for each id in `results`. */
+ * by ids has a code for each id in `results`. jobq_queue_partial_error combines such codes into one
+ * error, or returns 0 if there is no failure among them. */
 static int report_partial_failure(operation_call *call, const jobq_action *action, int rc)
 {
     if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
@@ -225,7 +234,7 @@ static int report_partial_failure(operation_call *call, const jobq_action *actio
 
 /* Emits the number of jobs that a bulk action has affected. If the action was incomplete, the
  * counts become properties of the exception instead. */
-static int reply_action(operation_call *call, const jobq_action *action, int rc)
+static int emit_action_counts(operation_call *call, const jobq_action *action, int rc)
 {
     if (rc == JOBQ_EINCOMPLETE) {
         begin_error_properties(call);
@@ -247,7 +256,7 @@ static int run_action(operation_call *call, jobq_action_kind kind)
     jobq_action action = make_action(call, kind);
     int rc;
 
-    action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
+    action.results = jobq__zalloc((action.id_count + 1) * sizeof(int)); /* never 0 bytes */
     if (!action.results)
         return jobq__error_nomem();
 
@@ -261,7 +270,7 @@ static int run_action(operation_call *call, jobq_action_kind kind)
     for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
         action.skipped += action.results[i] < 0;
     jobq__free(action.results);
-    return reply_action(call, &action, rc);
+    return emit_action_counts(call, &action, rc);
 }
 
 static int cancel_jobs(operation_call *call)
@@ -283,8 +292,8 @@ static int clear_queue(operation_call *call)
 {
     jobq_action action = {.without_undo = call->without_undo.integer};
 
-    return reply_action(call, &action,
-                        jobq_queue_clear_with(call->handle, TEXT(call->queue), &action));
+    return emit_action_counts(call, &action,
+                              jobq_queue_clear_with(call->handle, TEXT(call->queue), &action));
 }
 
 #define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
@@ -292,7 +301,7 @@ static int clear_queue(operation_call *call)
     NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING), NULLABLE(group, STRING), \
         NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION),        \
         NULLABLE(newer_than, DURATION), NULLABLE(worker, STRING), NULLABLE(larger_than, INT)
-#define ACTION STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
+#define BULK_PARAMETERS STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
 
 /* clang-format off */
 const jobq_operation jobq__job_operations[] = {
@@ -302,9 +311,10 @@ const jobq_operation jobq__job_operations[] = {
     {"wait", wait_for_end, ONE,
      {ID, PARAMETER(duration, "timeout", DURATION, /* nullable */ false, /* default */ 0)}},
     {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER}},
-    {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(hard)}},
-    {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
-    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(without_undo)}},
+    {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(hard)}},
+    {"retry", retry_jobs, ONE,
+     {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING)}},
+    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
     {0},
 };
 /* clang-format on */

@@ -2,9 +2,10 @@
  *
  * The methods of PHP's and Python's Queue that concern the whole store and its workers.
  *
- * The table at the end gives each method's name, function and parameters (table.h). A function
- * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
- * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The table at the end gives each method's name, its function, whether it returns ONE value or a
+ * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
+ * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
+ * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
  */
 #include "api/admin/restarts.h"
 #include "api/operations/table.h"

@@ -2,6 +2,10 @@
  *
  * The public functions that create, control and preview schedules. They validate their arguments
  * and leave the rest to orchestration/schedules/.
+ *
+ * A schedule pushes a job repeatedly, by a cron expression or at an interval. Its option `missed`
+ * says how many runs are made up for after a downtime, and `overlap` says whether a run is skipped
+ * while the previous job is unfinished.
  */
 #include "api/schedules/manage.h"
 
@@ -42,7 +46,7 @@ static int read_timing(const jobq_conf *conf, jobq__timing_spec *spec_out)
 
     if (!settings || conf->scope != JOBQ_SCOPE_SCHEDULE)
         return jobq__error_set(JOBQ_EINVAL, "a schedule needs options of the schedule scope");
-    if (!settings->cron == !settings->every_ms)
+    if ((settings->cron && settings->every_ms) || (!settings->cron && !settings->every_ms))
         return jobq__error_invalid(
             "cron", "a schedule needs exactly one of the options \"cron\" and \"every\"");
     if (settings->timezone && !settings->cron)
@@ -147,6 +151,8 @@ int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_messag
 
     schedule.missed = (uint8_t)conf->s.missed;
     schedule.overlap = (uint8_t)conf->s.overlap;
+
+    /* Those of the schedule's options that a push also accepts apply to its job. */
     rc = jobq__conf_merge_shared(message->options, conf);
     rc = rc ? rc : prepare_job(queue, message, &schedule.job);
     if (rc == 0 && schedule.overlap == JOBQ__OVERLAP_SKIP)
@@ -250,7 +256,7 @@ int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char 
 /* ---- previews -------------------------------------------------------------------------------- */
 
 /* Writes up to `count` run times after `from_ms`, or starting with it if `includes_from` is set.
- * Returns their number, which is 0 from JOBQ__NEVER_MS, or an error code. */
+ * Returns their number or an error code. The time JOBQ__NEVER_MS means that no run follows. */
 static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool includes_from,
                      int64_t count, int64_t *runs_out)
 {
