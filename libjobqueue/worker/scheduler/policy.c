@@ -475,8 +475,13 @@ static void wake_for_stop_conditions(const jobq__policy_input *input, int64_t *w
         return;
     if (input->limits.max_time_ms > 0)
         wake_by(wait, input, input->limits.started_ms + input->limits.max_time_ms);
-    if (input->limits.stop_when_empty_for_ms > 0 && input->limits.empty_since_ms > 0)
-        wake_by(wait, input, input->limits.empty_since_ms + input->limits.stop_when_empty_for_ms);
+    if (input->limits.stop_when_empty_for_ms > 0 && input->limits.empty_since_ms > 0) {
+        const int64_t at_ms = input->limits.empty_since_ms + input->limits.stop_when_empty_for_ms;
+
+        /* Once that time has passed, something else delays the stop, such as a pause. */
+        if (!is_due(input, at_ms))
+            wake_by(wait, input, at_ms);
+    }
 }
 
 static void decide_wait(const jobq__policy_input *input, jobq__actions *out)

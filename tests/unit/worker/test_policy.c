@@ -90,6 +90,8 @@ CHANGE(empty_for_both, input->limits.stop_when_empty = true;
        input->limits.stop_when_empty_for_ms = 3000; input->limits.empty_since_ms = NOW - 2900)
 CHANGE(empty_for, input->limits.stop_when_empty_for_ms = 3000;
        input->limits.empty_since_ms = NOW - 3000)
+CHANGE(empty_for_paused, input->limits.stop_when_empty_for_ms = 3000;
+       input->limits.empty_since_ms = NOW - 3000; input->control.paused = true)
 
 CHANGE(term_idle, input->control.stop = JOBQ__SHUTDOWN_DRAIN)
 CHANGE(term_running, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 2;
@@ -345,6 +347,7 @@ static const policy_case cases[] = {
     {"stop_when_empty_for stops after its duration",
      empty_for,
      {.stop_reason = JOBQ__STOP_EMPTY, .wait_store = true}},
+    {"a paused worker sleeps after stop_when_empty_for", empty_for_paused, {.wait_ms = 8000}},
     {"rule H1: TERM ends an idle worker immediately", term_idle, {.finished = true}},
     {"rule H1: TERM stops fetching and requeues unstarted jobs",
      term_running,
