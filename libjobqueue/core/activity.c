@@ -9,8 +9,9 @@
  *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
  *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
  *
- * A flush writes the entries, and then trims each queue: it deletes the oldest stored entries
- * beyond a maximum total `weight`. Each entry here weighs 1.
+ * A flush writes the entries, and then deletes stored ones in two ways. Trimming limits the number
+ * of a queue's entries: the store goes by their total `weight`, and each entry here weighs 1.
+ * Expiry deletes the entries of any queue that are too old.
  *
  * Each queue also has a buffer of completed jobs (history_writer.h) and a sampler of its length
  * (backlog_sampler.h), to which this file only forwards calls.
@@ -45,10 +46,6 @@ enum {
     FIRST_SAMPLE_MS = 5000
 };
 
-/* How many entries the store keeps per queue, indexed by kind. Other kinds have no such limit. */
-static const int64_t max_entries[] = {
-    [JOBQ__ACTIVITY_NAME] = MAX_NAME_ENTRIES, [JOBQ__ACTIVITY_USAGE] = MAX_NAME_ENTRIES};
-
 /* The unwritten statistics of one job name. */
 typedef struct {
     jobq_activity attempts; /* JOBQ__ACTIVITY_NAME: outcomes and run time; peak = longest run */
@@ -60,7 +57,7 @@ typedef struct {
 } name_entries;
 
 struct jobq__queue_activity {
-    jobq_slice name;
+    jobq_slice name; /* of the queue; its bytes follow this struct in the same allocation */
     jobq__history_buffer history; /* the unwritten completed jobs */
 
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
@@ -70,9 +67,9 @@ struct jobq__queue_activity {
     /* Owns the job names, which are the labels of their entries. */
     jobq__arena labels;
 
-    /* By kind: how many more entries may be written without a trim. A trim is due once this is
-     * negative. It starts at 0, so the first write makes one due. */
-    int64_t entries_until_trim[JOBQ_ARRAY_LENGTH(max_entries)];
+    /* How many more entries of each kind may be written without a trim. A trim is due once the
+     * number is negative. It starts at 0, so the first write makes one due. */
+    int64_t name_entries_until_trim, usage_entries_until_trim;
     int64_t attempts_until_first_trim; /* see PROMPTLY_TRIMMED_QUEUES */
 
     jobq__backlog_sampler backlog; /* its due_ms is 0 if this queue is not sampled */
@@ -129,7 +126,8 @@ static jobq__queue_activity *find_or_add_queue(jobq__activity *activity, jobq_sl
         return NULL;
     }
     activity->queues = queues;
-    memmove(queues + i + 1, queues + i, (activity->count++ - i) * size);
+    memmove(queues + i + 1, queues + i, (activity->count - i) * size);
+    activity->count++;
     queue->name = jobq__slice(memcpy(queue + 1, name.p, name.n), name.n);
     queues[i] = queue;
     if (activity->count > PROMPTLY_TRIMMED_QUEUES)
@@ -170,7 +168,8 @@ static name_entries *find_or_add_name(jobq__queue_activity *queue, jobq_slice na
     if (!names)
         return NULL;
     queue->names = names;
-    memmove(names + i + 1, names + i, (queue->name_count++ - i) * sizeof(*names));
+    memmove(names + i + 1, names + i, (queue->name_count - i) * sizeof(*names));
+    queue->name_count++;
     reset_name(&names[i], queue->name, name);
     return &names[i];
 }
@@ -179,12 +178,13 @@ static name_entries *find_or_add_name(jobq__queue_activity *queue, jobq_slice na
 static void count_failure(name_entries *entries, const jobq__ended_attempt *attempt)
 {
     const jobq_slice id = attempt->id, error = attempt->error_class;
-    const size_t class_offset = jobq__str_one_line(entries->failure, JOBQ_ID_SIZE, id.p, id.n) + 1;
+    const size_t id_length = jobq__str_one_line(entries->failure, JOBQ_ID_SIZE, id.p, id.n);
+    const size_t class_offset = id_length + 1; /* after the id's NUL byte */
+    const size_t class_length =
+        jobq__job_error_sanitize(entries->failure + class_offset, JOBQ__JOB_ERROR_CLASS_MAX,
+                                 error.p ? error : jobq__slice("", 0));
 
-    entries->failure_size =
-        class_offset + jobq__job_error_sanitize(entries->failure + class_offset,
-                                                JOBQ__JOB_ERROR_CLASS_MAX,
-                                                error.p ? error : jobq__slice("", 0));
+    entries->failure_size = class_offset + class_length;
     entries->failed_at_ms = attempt->ended_at_ms;
     entries->attempts.sums[JOBQ__SUM_FAILED]++;
 }
@@ -255,12 +255,12 @@ static void collect_failure(const name_entries *entries, jobq__buf *out)
 }
 
 /* Appends the entry if there is anything to write, and counts it towards the queue's next trim. */
-static void collect_counts(jobq__queue_activity *queue, const jobq_activity *entry, jobq__buf *out)
+static void collect_counts(const jobq_activity *entry, int64_t *entries_until_trim, jobq__buf *out)
 {
     if (!has_unwritten_counts(entry))
         return;
     jobq__buf_add(out, entry, sizeof(*entry));
-    queue->entries_until_trim[entry->kind]--;
+    (*entries_until_trim)--;
 }
 
 /* Appends the queue's unwritten entries, which borrow its memory, to the array in `out`. */
@@ -270,31 +270,40 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
     for (size_t i = 0; i < queue->name_count; i++) {
         const name_entries *entries = &queue->names[i];
 
-        collect_counts(queue, &entries->attempts, out);
-        collect_counts(queue, &entries->usage, out);
+        collect_counts(&entries->attempts, &queue->name_entries_until_trim, out);
+        collect_counts(&entries->usage, &queue->usage_entries_until_trim, out);
         if (entries->attempts.sums[JOBQ__SUM_FAILED] > 0)
             collect_failure(entries, out);
     }
 }
 
-/* Deletes the queue's oldest completed jobs and per-name entries beyond their limits. To trim
- * per-name entries, the store must read them all. A process therefore trims them after its first
- * write, and then each time that it has written another tenth of max_entries. */
+/* Deletes the queue's oldest entries of one kind beyond MAX_NAME_ENTRIES. The store must read them
+ * all for that. A process therefore trims after its first write, and then each time that it has
+ * written another tenth of the limit. */
+static int trim_if_due(jobq__store *store, jobq_slice queue, uint8_t kind,
+                       int64_t *entries_until_trim, int64_t now_ms)
+{
+    const jobq_activity_range kept = {.kind = kind,
+                                      .queue = queue,
+                                      .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS,
+                                      .weight = MAX_NAME_ENTRIES};
+
+    if (*entries_until_trim >= 0)
+        return 0;
+    *entries_until_trim = MAX_NAME_ENTRIES / 10;
+    return jobq__store_trim_activity(store, &kept);
+}
+
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
 {
     int rc = jobq__history_trim(&queue->history, store, queue->name, now_ms);
 
-    for (size_t kind = 0; kind < JOBQ_ARRAY_LENGTH(max_entries) && rc == 0; kind++) {
-        const jobq_activity_range kept = {.kind = (uint8_t)kind,
-                                          .queue = queue->name,
-                                          .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS,
-                                          .weight = max_entries[kind]};
-
-        if (queue->entries_until_trim[kind] >= 0) /* not due, or a kind without a limit */
-            continue;
-        queue->entries_until_trim[kind] = max_entries[kind] / 10;
-        rc = jobq__store_trim_activity(store, &kept);
-    }
+    if (rc == 0)
+        rc = trim_if_due(store, queue->name, JOBQ__ACTIVITY_NAME, &queue->name_entries_until_trim,
+                         now_ms);
+    if (rc == 0)
+        rc = trim_if_due(store, queue->name, JOBQ__ACTIVITY_USAGE, &queue->usage_entries_until_trim,
+                         now_ms);
     return rc;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Writes and expires the entries of the activity log, the store's table of statistics over time
- * (activity_log.h). To write entries, it sorts them, merges those with the same key, and sends the
- * result in batches of limited size.
+ * (activity_log.h). To write entries, it sorts them, merges those with the same key (kind, queue,
+ * time and label), and sends the result in batches of limited size.
  */
 #include "core/activity_log.h"
 
@@ -81,22 +81,24 @@ jobq_activity *jobq__activity_to_array(const jobq_activity_range *range, size_t 
 
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
         count++;
-    array = jobq_batch_alloc(range->out, (count + 1) * sizeof(*array));
+    array = jobq_batch_alloc(range->out, count * sizeof(*array));
     *count_out = 0;
     for (const jobq_activity *entry = range->entries; entry && array; entry = entry->next)
         array[(*count_out)++] = *entry;
     return array;
 }
 
-/* Returns the start of the oldest day whose history has not expired. */
+/* Returns the start of the oldest day whose completed jobs have not expired. */
 int64_t jobq__history_start_ms(int64_t now_ms)
 {
-    return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
+    const int64_t end_of_today_ms = (now_ms / DAY_MS + 1) * DAY_MS;
+
+    return end_of_today_ms - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept. The
- * summaries (RECENT) and their daily totals (TOTALS) have their own retention. The latest failure
- * of a name is kept for only two periods. */
+/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept.
+ * Completed jobs (RECENT) and their daily totals (TOTALS) expire together, a whole day at a time.
+ * The latest failure of each job name (FAILURE) is kept for only two ten-minute periods. */
 int jobq__activity_expire(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
     jobq_activity_range kept = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};

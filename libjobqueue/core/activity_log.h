@@ -10,6 +10,8 @@
  *
  *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
  *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
+ *
+ * An entry also has a `weight`, usually 1. Reads and trims are limited by total weight.
  */
 #ifndef JOBQ_CORE_ACTIVITY_LOG_H
 #define JOBQ_CORE_ACTIVITY_LOG_H
@@ -56,7 +58,8 @@ enum {
 enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
 /* Likewise for JOBQ__ACTIVITY_USAGE: the number of measured attempts, and their CPU time. */
 enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
-/* Likewise for JOBQ__ACTIVITY_RECENT and JOBQ__ACTIVITY_TOTALS. */
+/* Likewise for JOBQ__ACTIVITY_RECENT and JOBQ__ACTIVITY_TOTALS: the completed jobs that were added
+ * and the size of their summaries, and how much of each has been removed since. */
 enum { JOBQ__SUM_JOBS, JOBQ__SUM_BYTES, JOBQ__SUM_REMOVED_JOBS, JOBQ__SUM_REMOVED_BYTES };
 
 /* Not every minute has a JOBQ__ACTIVITY_BACKLOG entry. Readers fill a gap of up to this many
@@ -73,17 +76,20 @@ enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
  * A summary that is read back from a JOBQ__ACTIVITY_RECENT entry uses this struct too. A slice is
  * absent if its pointer is NULL. */
 typedef struct {
-    jobq_slice queue, id, name, header, group; /* `header` (options) and `group` may be absent */
-    /* `body` is the encoded payload, if the worker still has it. A summary keeps only `arguments`,
-     * the named values to display, such as invoice=7 (jobq__arguments_encode). */
-    jobq_slice body, arguments;
-    jobq_slice worker, error_class; /* `error_class` may be absent */
-    jobq_counters counters;
+    /* The job. `header` (its encoded options) and `group` may be absent. */
+    jobq_slice queue, id, name, header, group;
     int64_t version, priority;
     int64_t tracked, dedup_ms; /* the options `track` and `idempotent_for` */
-    int64_t payload_size;
-    int64_t history_mb; /* the option `history_size` */
+    int64_t history_mb;        /* the option `history_size` */
 
+    /* Its payload. `body` is the encoded form, if the worker still has it. A summary keeps only
+     * `arguments`, the named values to display, such as invoice=7 (jobq__arguments_encode). */
+    jobq_slice body, arguments;
+    int64_t payload_size;
+
+    /* The attempt. */
+    jobq_slice worker, error_class;      /* `error_class` may be absent */
+    jobq_counters counters;              /* the job's deliveries, failures and so on */
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */

@@ -41,6 +41,7 @@ static void begin_sample(jobq__backlog_sample *sample, jobq__store *store, jobq_
     if (jobq__store_now(store, &sample->store_ms) < 0)
         return;
     minute_ms = sample->store_ms / MINUTE_MS * MINUTE_MS;
+    /* Look at the last JOBQ__BACKLOG_GAP_MINUTES minutes, including the current one. */
     range.from_ms = minute_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
     if (jobq__store_read_activity(store, &range) == 0) {
         const jobq_activity *newest = range.entries;
@@ -55,8 +56,8 @@ static void begin_sample(jobq__backlog_sample *sample, jobq__store *store, jobq_
 }
 
 /* Stores a finished sample, and then deletes expired entries of all queues, including those without
- * a worker. Does nothing if the queue is still empty, because readers assume that a sample holds
- * for JOBQ__BACKLOG_GAP_MINUTES. */
+ * a worker. Does nothing if both this sample and the stored one that begin_sample found are 0.
+ * Readers repeat a value for JOBQ__BACKLOG_GAP_MINUTES, so an idle queue needs few writes. */
 static void write_sample_and_expire(const jobq__backlog_sample *sample, jobq__store *store,
                                     jobq_slice queue, int64_t mono_ms)
 {
@@ -98,13 +99,14 @@ static void continue_sample(jobq__backlog_sampler *sampler, jobq__store *store, 
 
 /* Returns when to count the next page, or when to begin the next sample if this one is finished.
  * The latest call began at `mono_ms` and took `step_us`. */
-static int64_t next_sample_ms(const jobq__backlog_sample *sample, int64_t mono_ms, int64_t step_us)
+static int64_t next_step_ms(const jobq__backlog_sample *sample, int64_t mono_ms, int64_t step_us)
 {
-    const int64_t pause_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
+    const int64_t pause_us = SAMPLE_PAUSE_FACTOR * step_us;
+    const int64_t interval_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
 
-    if (sample->is_counting) /* the step itself and the pause after it, rounded up */
-        return mono_ms + 1 + (1 + SAMPLE_PAUSE_FACTOR) * step_us / 1000;
-    return sample->started_ms + (pause_ms > MINUTE_MS ? pause_ms : MINUTE_MS);
+    if (sample->is_counting)
+        return mono_ms + (step_us + pause_us) / 1000 + 1; /* rounded up */
+    return sample->started_ms + (interval_ms > MINUTE_MS ? interval_ms : MINUTE_MS);
 }
 
 void jobq__backlog_sampler_step(jobq__backlog_sampler *sampler, jobq__store *store,
@@ -123,5 +125,5 @@ void jobq__backlog_sampler_step(jobq__backlog_sampler *sampler, jobq__store *sto
 
     step_us = jobq__clock_mono_us() - start_us;
     sampler->sample.spent_us += step_us;
-    sampler->due_ms = next_sample_ms(&sampler->sample, mono_ms, step_us);
+    sampler->due_ms = next_step_ms(&sampler->sample, mono_ms, step_us);
 }

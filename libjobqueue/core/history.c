@@ -19,6 +19,7 @@ enum {
     PAGE_BYTES = 256 << 10,      /* a normal page, of about a thousand jobs */
 };
 
+/* A chunk's label is a random big-endian number, which tells apart chunks of the same time. */
 int64_t jobq__chunk_key(const jobq_activity *chunk)
 {
     int64_t key = 0;
@@ -47,7 +48,8 @@ static void defer_oldest_millisecond(jobq__history_reader *reader)
         reader->count--;
 }
 
-/* Reads the next chunks, up to a total size of `weight` times JOBQ__CHUNK_ROW_BYTES. */
+/* Reads the next chunks, until their weights add up to `weight`. A chunk's weight is its size in
+ * units of JOBQ__CHUNK_ROW_BYTES. */
 static int read_page(jobq__history_reader *reader, int64_t weight)
 {
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -111,9 +113,12 @@ static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
     int64_t deleted = 0;
     int rc = 0;
 
-    for (jobq_slice start = unread; rc >= 0 && jobq__summary_read(&unread, &job); start = unread) {
+    while (rc >= 0) {
+        const jobq_slice start = unread;
         int selected; /* 1, 0 or an error code */
 
+        if (!jobq__summary_read(&unread, &job)) /* advances `unread` past one summary */
+            break;
         job.queue = chunk->queue;
         selected = selects(context, &job);
         if (selected < 0)

@@ -7,6 +7,9 @@
  * added and removed. When a worker writes that entry, the store adds to its `sums`, keeps the
  * greater `peak` and replaces its `data` (activity_log.h).
  *
+ * Jobs are removed in two ways. The oldest chunks are "evicted" when the history outgrows the
+ * option `history_size`, and single jobs are "deleted" on request.
+ *
  * If a process dies between changing a chunk and its totals, the totals are inexact until that day
  * expires.
  */
@@ -46,6 +49,7 @@ static void mark_stored_from(jobq_activity *totals, int64_t at_ms)
 {
     const int64_t offset_ms = at_ms - totals->at_ms;
 
+    /* A chunk that spans midnight begins before its day, and counts as beginning at 00:00. */
     totals->peak = offset_ms > 0 && offset_ms < DAY_MS ? DAY_MS - offset_ms : DAY_MS;
 }
 
@@ -124,9 +128,9 @@ static void add_queue_totals(jobq_history *sum, const jobq_activity *days, size_
         /* A labelled entry only counts deleted jobs (see jobq__history_totals_deleted). */
         if (day->label.n > 0)
             continue;
-        /* The latest day's `history_size` is the one that remains in max_mb. */
+        /* Each day overwrites max_mb, so the latest `history_size` wins. */
         if (!jobq__str_int(day->data.p, day->data.n, &max_mb))
-            continue;
+            continue; /* a corrupt entry */
         /* An eviction on this day means that the jobs of all earlier days are gone. */
         if (oldest_at_ms == 0 || has_evictions(day))
             oldest_at_ms = history_begins_at_ms(day);
@@ -161,13 +165,15 @@ int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, 
         if (!days)
             rc = jobq__error_nomem();
     }
-    jobq__activity_sort(days, count);
-    /* After sorting, days[first] to days[end - 1] are the entries of one queue. */
-    for (size_t first = 0, end = 1; end <= count; end++)
-        if (end == count || !jobq__slice_equal(days[end].queue, days[first].queue)) {
-            add_queue_totals(out, days + first, end - first);
-            first = end;
-        }
+    jobq__activity_sort(days, count); /* by queue, and then by time */
+    for (size_t first = 0; first < count;) {
+        size_t end = first + 1;
+
+        while (end < count && jobq__slice_equal(days[end].queue, days[first].queue))
+            end++;
+        add_queue_totals(out, days + first, end - first);
+        first = end;
+    }
     jobq__batch_free(&batch);
     return rc;
 }

@@ -23,7 +23,8 @@ enum {
     /* A worker checks the size after writing about 1/64 of `history_size`, and evicts about that
      * much at a time. Workers that trim at the same moment thus evict little more than one
      * would. */
-    TRIM_STEPS = 64
+    TRIM_STEP_DIVISOR = 64,
+    MAX_EVICTIONS_PER_TRIM = 64
 };
 
 typedef struct jobq__chunk {
@@ -34,6 +35,8 @@ typedef struct jobq__chunk {
     unsigned char label[JOBQ__CHUNK_KEY_BYTES];
 } buffered_chunk;
 
+/* Includes the overhead of a row in the store. That overhead is also the unit of an entry's
+ * `weight`, the measure by which the store evicts. */
 static int64_t chunk_size(const buffered_chunk *chunk)
 {
     return (int64_t)chunk->data.n + JOBQ__CHUNK_ROW_BYTES;
@@ -63,7 +66,7 @@ static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
         /* If the last chunk filled up, this one probably will too, so allocate it at once. */
         if (buffer->newest->data.n >= CHUNK_BYTES)
             jobq__buf_reserve(&chunk->data, CHUNK_BYTES);
-        buffer->bytes += chunk_size(buffer->newest);
+        buffer->bytes += chunk_size(buffer->newest); /* a chunk counts once it is complete */
         buffer->newest->next = chunk;
     } else {
         buffer->oldest = chunk;
@@ -135,12 +138,14 @@ void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq_
             collect_chunk(chunk, queue, buffer->max_mb_text, out);
         buffer->bytes_until_trim -= chunk_size(chunk);
     }
-    /* Jobs that did not fit into the buffer are reported as evicted. */
+    /* Jobs that did not fit into the buffer are reported as evicted, so that readers know where the
+     * history begins. They were never added to the totals, so nothing is subtracted. */
     if (buffer->dropped_at_ms) {
         const jobq_activity totals = jobq__history_totals_evicted(
             queue, buffer->dropped_at_ms, /* jobs */ 0, /* bytes */ 0, buffer->max_mb_text);
 
         jobq__buf_add(out, &totals, sizeof(totals));
+        /* Without this, a `history_size` of 0 would never lead to a trim of the stored chunks. */
         buffer->bytes_until_trim -= JOBQ__CHUNK_ROW_BYTES;
     }
 }
@@ -161,7 +166,7 @@ static int evict(jobq__store *store, jobq_slice queue, int64_t bytes, const char
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
                                  .queue = queue,
-                                 .weight = bytes / JOBQ__CHUNK_ROW_BYTES + 1,
+                                 .weight = bytes / JOBQ__CHUNK_ROW_BYTES + 1, /* rounded up */
                                  .out = &batch};
     jobq__buf entries = {0};
     int rc = jobq__store_pop_activity(store, &range);
@@ -186,11 +191,11 @@ int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_sl
                        int64_t now_ms)
 {
     const int64_t max_bytes = buffer->max_mb * MEGABYTE;
-    const int64_t step_bytes = max_bytes / TRIM_STEPS + CHUNK_BYTES;
+    const int64_t step_bytes = max_bytes / TRIM_STEP_DIVISOR + CHUNK_BYTES;
 
     if (buffer->bytes_until_trim >= 0)
         return 0;
-    for (int i = 0; i < TRIM_STEPS; i++) {
+    for (int i = 0; i < MAX_EVICTIONS_PER_TRIM; i++) {
         jobq_history size;
         int rc = jobq__history_measure(store, queue, now_ms, &size);
         const int64_t excess = size.bytes - max_bytes;

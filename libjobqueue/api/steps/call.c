@@ -18,8 +18,13 @@
  * parent reopens the same flow with the next `generation` number. That number is part of the keys
  * of the marker and the report, so an old report is not mistaken for the new one.
  *
- * The record's state is RUNNING while the call has yet to be started or restarted, SUSPENDED while
- * it waits, and then DONE or FAILED. advance_call, near the end, chooses what to do from it.
+ * advance_call, near the end, chooses what to do from the record's state:
+ *
+ *     RUNNING        the call is new or must be restarted     start_generation
+ *     SUSPENDED      it is waiting for the children           resume_call
+ *     DONE, FAILED   it has ended                             nothing
+ *
+ * A child's outcome is RUNNING for as long as the child is not known to have ended.
  */
 #include "api/steps/call.h"
 
@@ -52,7 +57,7 @@ static jobq_kv deletion_of(jobq_slice key)
 /* Stores the call as done, or as failed with the error of its first failed child. The same write
  * deletes the key that is left over: the report if one has arrived, and otherwise the marker. A
  * call without children has neither. */
-static int finish_call(jobq__call *call, char kind_to_delete)
+static int finish_call(jobq__call *call, char leftover_key_kind)
 {
     const jobq_step *failed = jobq__call_find_child(call, JOBQ_STEP_FAILED);
     jobq__step_record record = call->step->record;
@@ -64,7 +69,7 @@ static int finish_call(jobq__call *call, char kind_to_delete)
     record.error_class = failed ? failed->error_class : NULL;
     record.error_message = failed ? failed->error_message : NULL;
     if (call->children.count > 0)
-        write.other = deletion_of(jobq__call_key(call, kind_to_delete, &key));
+        write.other = deletion_of(jobq__call_key(call, leftover_key_kind, &key));
     return save_record(call, record, write);
 }
 
@@ -83,7 +88,8 @@ static int fail_unfinished(jobq__call *call, const char *reason, const char *mes
     return finish_call(call, JOBQ__KEY_MARKER);
 }
 
-/* Validates the children, and gives them and their flow an id. */
+/* Validates the children, and gives them and their flow an id. Nothing is pushed yet: each push is
+ * prepared only because that generates the child's id. */
 static int assign_ids(jobq__call *call, jobq__store *store)
 {
     char *flow = jobq__arena_alloc(&call->job->arena, JOBQ_FLOW_ID_SIZE);
@@ -128,6 +134,8 @@ static int time_out(jobq__call *call)
     return rc;
 }
 
+/* A push whose outcome is unknown can be repeated, because no child is pushed twice. A full queue
+ * is reported to the handler, although that error is retryable. */
 static bool is_temporary_error(int rc)
 {
     return rc == JOBQ_EUNKNOWN || (rc != JOBQ_EFULL && jobq_error_is_retryable(jobq_error_last()));
@@ -149,7 +157,7 @@ static int push_and_wait(jobq__call *call, jobq_step *step_out)
         jobq__steps_suspend(call->job, jobq__steps_now(call->job) + STORE_RETRY_MS, step_out);
         return 0;
     }
-    if (rc == 0 && timeout_at_ms > 0 && jobq__steps_now(call->job) >= timeout_at_ms)
+    if (timeout_at_ms > 0 && jobq__steps_now(call->job) >= timeout_at_ms)
         return time_out(call);
     jobq__steps_suspend(call->job, timeout_at_ms, step_out);
     return 0;
@@ -160,6 +168,7 @@ static int push_and_wait(jobq__call *call, jobq_step *step_out)
 static int start_generation(jobq__call *call, jobq_step *step_out)
 {
     jobq__step_record record = call->step->record;
+    jobq__step_write write = {0};
     jobq__step_key marker, report;
     int rc;
 
@@ -174,11 +183,10 @@ static int start_generation(jobq__call *call, jobq_step *step_out)
     record.state = JOBQ_STEP_SUSPENDED;
     record.flow_id = call->children.flow.p;
     record.due_at_ms = call->timeout_ms < 0 ? 0 : jobq__steps_now(call->job) + call->timeout_ms;
-    rc =
-        save_record(call, record,
-                    (jobq__step_write){.other = {jobq__call_key(call, JOBQ__KEY_MARKER, &marker),
-                                                 jobq__slice_text("")},
-                                       .awaited = jobq__call_key(call, JOBQ__KEY_REPORT, &report)});
+    write.other.key = jobq__call_key(call, JOBQ__KEY_MARKER, &marker);
+    write.other.value = jobq__slice_text(""); /* only its existence matters */
+    write.awaited = jobq__call_key(call, JOBQ__KEY_REPORT, &report);
+    rc = save_record(call, record, write);
     return rc < 0 ? rc : push_and_wait(call, step_out);
 }
 
@@ -206,6 +214,8 @@ static int delete_report_and_restart(jobq__call *call, jobq_slice report_key, jo
     int rc;
 
     record.state = JOBQ_STEP_RUNNING;
+    /* save_record would replace the report's outcomes with the older ones in call->step->record,
+     * which the write of a RUNNING record does not update. */
     rc = jobq__call_encode(call, &record);
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
     return rc < 0 ? rc : start_generation(call, step_out);
@@ -254,16 +264,19 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
 {
     jobq__call call = {
         .job = job, .step = begun, .children = {.parent = job, .outcomes = children_out}};
+    const bool has_stored_outcomes = begun->record.children.p != NULL;
     const jobq_step *failed;
     int rc;
 
     call.children.messages = request->messages;
     call.children.count = request->count;
+    /* The keys of the array $children. jobq__call_load checks that every run has the same ones. */
     call.labels_hash = jobq__hash32(request->keys, request->keys_size);
     call.timeout_ms = request->timeout_ms;
     for (size_t i = 0; i < request->count; i++)
         children_out[i] = (jobq_step){.state = JOBQ_STEP_RUNNING};
-    rc = call.step->record.children.p ? jobq__call_load(&call) : 0;
+
+    rc = has_stored_outcomes ? jobq__call_load(&call) : 0;
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
         return jobq__call_start_undo(&call, request->undo_options, step_out);
     if (rc == 0)

@@ -7,8 +7,12 @@
  *
  * - `flow_id` is the id of the batch of children.
  * - `value` is the MessagePack list of the children's results, which the handler receives.
- * - `children` has their number, a hash of their labels, and the "generation" (how often the call
- *   was restarted). Each child's outcome and the size of its result in that list follow.
+ * - `children` has the rest, in this order:
+ *
+ *       count         the number of children
+ *       labels_hash   a hash of the keys of the array $children
+ *       generation    how often the call was restarted
+ *       per child     its outcome (id, state and error), and the size of its result in `value`
  *
  * New outcomes come from the batch as a "report", which has one encoded outcome per child.
  */
@@ -71,6 +75,8 @@ int jobq__call_load(jobq__call *call)
     return in.failed ? jobq__steps_unreadable(call->job, "step", call->step->name) : 0;
 }
 
+/* No handler has said which children it expects. This takes their count and hash from the record,
+ * so that the comparisons in jobq__call_load pass. */
 int jobq__call_load_without_handler(jobq__call *call)
 {
     jobq__decoder in = jobq__decoder_of(call->step->record.children);
@@ -78,7 +84,7 @@ int jobq__call_load_without_handler(jobq__call *call)
     call->children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
     call->labels_hash = jobq__decode_int(&in);
     call->children.outcomes =
-        jobq__arena_alloc(&call->job->arena, (call->children.count + 1) * sizeof(jobq_step));
+        jobq__arena_alloc(&call->job->arena, call->children.count * sizeof(jobq_step));
     if (!call->children.outcomes)
         return jobq__error_nomem();
     return jobq__call_load(call);
@@ -120,10 +126,11 @@ int jobq__call_encode(const jobq__call *call, jobq__step_record *record)
         const size_t start = list.n;
 
         rc = add_result(&list, outcome.value);
-        outcome.value = (jobq_step_value){0};
+        outcome.value = (jobq_step_value){0}; /* the result is stored only in the list */
         jobq__child_outcome_encode(&outcomes, &outcome);
         jobq__encode_int(&outcomes, (int64_t)(list.n - start));
     }
+
     record->children = jobq__arena_slice(&call->job->arena, outcomes.p, outcomes.n);
     record->value = (jobq_step_value){jobq__arena_slice(&call->job->arena, list.p, list.n).p,
                                       list.n, JOBQ_FORMAT_MSGPACK};
@@ -136,7 +143,9 @@ int jobq__call_encode(const jobq__call *call, jobq__step_record *record)
 
 int jobq__call_read_report(jobq__call *call, jobq_slice report)
 {
-    jobq__decoder in = jobq__record_open(jobq__arena_slice(&call->job->arena, report.p, report.n));
+    /* The outcomes will point into the report, so it must live as long as the job. */
+    const jobq_slice copy = jobq__arena_slice(&call->job->arena, report.p, report.n);
+    jobq__decoder in = jobq__record_open(copy);
 
     for (size_t i = 0; i < call->children.count; i++) {
         const char *id = call->children.outcomes[i].child_id;
@@ -149,6 +158,8 @@ int jobq__call_read_report(jobq__call *call, jobq_slice report)
     return 0;
 }
 
+/* Gets the outcomes without waiting for the report, by building one from the batch as it is now. If
+ * the batch is gone, that report stays empty and is rejected as unreadable. */
 int jobq__call_read_outcomes(jobq__call *call, jobq__store *store)
 {
     jobq__flow_summary summary;
@@ -181,10 +192,10 @@ jobq_slice jobq__call_key(const jobq__call *call, char key_kind, jobq__step_key 
 int jobq__call_with_store(jobq__call *call, int (*operation)(jobq__call *call, jobq__store *store))
 {
     jobq__job_store_access access = {0};
-    const int rc = jobq__job_acquire_store(call->job, &access);
+    int rc = jobq__job_acquire_store(call->job, &access);
 
     if (rc < 0)
         return rc;
-    return jobq__job_release_store(call->job, &access, /* for_done */ false,
-                                   operation(call, access.store));
+    rc = operation(call, access.store);
+    return jobq__job_release_store(call->job, &access, /* for_done */ false, rc);
 }

@@ -49,6 +49,7 @@ static int inspect_flow(const jobq__call *call, jobq__store *store, bool *has_ac
 static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_record *child,
                       const char *id, stop_status *status)
 {
+    /* The retry fence is the number of the last run before a manual retry, or 0 without one. */
     const bool parent_was_retried = jobq__job_retry_fence(parent) > 0;
     const int64_t retried_at_ms = parent->deadline_base_ms; /* a manual retry resets this time */
     const bool gets_another_try = parent_was_retried && child->died_at_ms <= retried_at_ms;
@@ -78,8 +79,9 @@ static int cancel_or_undo_children(jobq__call *call, jobq__store *store, stop_st
         if (rc == 0)
             rc = inspect_flow(call, store, &status->has_active_child);
     }
-    if (status->has_active_child)
+    if (status->has_active_child) /* a running child takes time to stop */
         return rc;
+
     for (size_t i = 0; rc >= 0 && i < call->children.count; i++) {
         const jobq_step *child = &call->children.outcomes[i];
         jobq_batch found = {0};
@@ -117,14 +119,14 @@ static int await_children(const jobq__call *call, int64_t wait_ms)
 {
     jobq__step_key key;
     jobq__step_write write = {.awaited = jobq__call_key(call, JOBQ__KEY_REPORT, &key)};
-    jobq_step step;
+    jobq_step unused;
     int rc;
 
     if (jobq__steps_get(call->job, write.awaited).p)
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     rc = jobq__steps_write(call->job, call->step, &write);
     if (rc == 0)
-        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &step);
+        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &unused);
     return rc;
 }
 
@@ -183,7 +185,9 @@ static int has_committed(jobq__store *store, const char *id)
     if (rc == 0 && found.first)
         rc = jobq__undos_read(store, found.first, &found, &undos);
     jobq__batch_free(&found);
-    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : undos.commit_position >= 0;
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    return undos.commit_position >= 0;
 }
 
 /* Marks failed children as done if their effects remain, so that the call's undo covers them.
@@ -211,9 +215,10 @@ static int mark_children_with_effects_done(jobq__call *call, jobq__store *store)
 int jobq__call_start_undo(jobq__call *call, const jobq_conf *options, jobq_step *step_out)
 {
     const jobq__step_record *record = &call->step->record;
+    const bool may_have_newer_outcomes = record->flow_id && record->state != JOBQ_STEP_DONE;
     int rc = 0;
 
-    if (record->flow_id && record->state != JOBQ_STEP_DONE) {
+    if (may_have_newer_outcomes) {
         rc = read_last_outcomes(call);
         if (rc == 0)
             rc = jobq__call_with_store(call, mark_children_with_effects_done);

@@ -44,7 +44,7 @@ typedef struct {
 /* The state of one transaction while it adds children. */
 typedef struct {
     jobq__event_list to_forward; /* the children for other queues */
-    jobq_slice deadlock_cache;
+    jobq_slice deadlock_cache;   /* lets jobq__child_check_deadlock read the parent only once */
 } chunk;
 
 /* Copies the parent's context (key-value pairs such as a request id) to the child, except for the
@@ -71,6 +71,7 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
                         jobq_push *push)
 {
     const jobq_job *parent = children->parent;
+    /* Tells the child which flow it belongs to, and which queue stores that flow. */
     const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
     jobq_message *child_message = children->messages[index];
     int rc;
@@ -174,6 +175,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
 
     jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
+        /* In a group whose jobs run in order, a child could be stuck behind its own parent. */
         if (push.group.n > 0)
             jobq__child_check_deadlock(txn, children->parent, push.group, &current->deadlock_cache);
         /* A queue that is full of waiting parents would otherwise deadlock. */
@@ -206,6 +208,13 @@ static bool add_chunk(jobq__txn *txn, const jobq__children *children, jobq__flow
     return must_forward;
 }
 
+/* False if the flow has been discarded, or if its counts cannot belong to these children. */
+static bool is_usable(const jobq__flow_summary *summary, const jobq__children *children)
+{
+    return !summary->is_discarded && summary->created == (int64_t)children->count &&
+           summary->started >= 0;
+}
+
 /* Fills `summary`. Returns false, and fails the transaction, if the stored one is unusable. */
 static bool load_or_begin_flow(jobq__txn *txn, const jobq__children *children,
                                jobq__flow_summary *summary)
@@ -218,8 +227,7 @@ static bool load_or_begin_flow(jobq__txn *txn, const jobq__children *children,
         *summary = begin_flow(txn, children);
         return true;
     }
-    if (jobq__flow_summary_get(txn, flow, summary) && !summary->is_discarded &&
-        summary->created == (int64_t)children->count && summary->started >= 0)
+    if (jobq__flow_summary_get(txn, flow, summary) && is_usable(summary, children))
         return true;
 
     jobq__txn_fail(txn,

@@ -28,6 +28,7 @@ static void mark_running(jobq_job *job, jobq__begun_step *begun, const jobq__pol
     /* An empty failure yields just the location, such as `step "charge"`. */
     begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
     begun->timeout_ms = policy->timeout_ms;
+    /* A process that has crashed cannot work out its backoff, so that is done in advance. */
     begun->backoff_ms = jobq__step_retry_delay(job, policy, begun->record.failures + 1);
     jobq__steps_set_running(job, begun, /* is_running */ true);
 }
@@ -46,9 +47,10 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
                      bool has_undo)
 {
     const bool stores_every_start = has_undo || policy->tries == 1;
-    /* Such a step cannot have been interrupted unless it has a record in the store. */
-    const bool has_never_started = stores_every_start && !begun->is_stored;
-    const bool was_interrupted = !has_never_started && jobq__steps_was_interrupted(job, begun);
+    /* If every start is stored, a step without a record has never started. */
+    const bool may_have_started = begun->is_stored || !stores_every_start;
+    const bool was_interrupted = may_have_started && jobq__steps_was_interrupted(job, begun);
+    const bool is_first_try = !begun->is_stored && !was_interrupted;
     /* A write normally counts as progress, which resets the job's own count of tries. That is
      * wanted only after an interruption, which must not count against both step and job. */
     jobq__step_write write = {.record = &begun->record, .makes_no_progress = !was_interrupted};
@@ -58,7 +60,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
     begun->record.due_at_ms = 0;
     if (was_interrupted)
         jobq__step_count_interruption(job, begun, *policy);
-    if (was_interrupted || begun->is_stored || stores_every_start ||
+    if (!is_first_try || stores_every_start ||
         jobq__retry_must_record_start(&job->policy, &job->counters))
         rc = jobq__steps_write(job, begun, &write);
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
@@ -92,6 +94,7 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
     if (jobq__steps_suspend_if_stopping(job, step_out))
         return 0;
     rc = jobq__steps_begin_undo(job, begun);
+    /* An undo is tried like a step that has no undo of its own. */
     if (rc == 0 && begun->record.state == JOBQ_STEP_RUNNING)
         rc = start_try(job, begun, &policy, /* has_undo */ false);
     if (rc < 0)
@@ -102,7 +105,10 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
     step_out->state = JOBQ_STEP_UNDO;
     if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)
         step_out->result = step.value;
-    if (begun->record.state != JOBQ_STEP_RUNNING) /* for example, crashes have used up its tries */
+
+    /* The undo may have ended already, for example because crashes have used up its tries. This
+     * then changes step_out->state to SUSPENDED, so that the binding does not call it. */
+    if (begun->record.state != JOBQ_STEP_RUNNING)
         jobq__undo_end_run(job, begun, step_out);
     return 0;
 }

@@ -117,9 +117,9 @@ static bool has_pending_undo(const jobq__step_list *list, const jobq_step_info *
     return jobq__step_record_decode(undo, &record) && jobq__undo_is_pending(&list->undos, &record);
 }
 
-/* Sets the key that the step can pass to a service such as a payment API. If a charge was refunded
- * by its undo and then runs again, it needs a new key. The key therefore includes a stored
- * counter, the `generation`. */
+/* Sets the idempotency key that the step can pass to a service such as a payment API. If a charge
+ * was refunded by its undo and then runs again, it needs a new key. The key therefore includes a
+ * stored counter, the `generation`. */
 static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -129,8 +129,8 @@ static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *inf
                                generation, info->key);
 }
 
-/* Sets the fields that depend on other attachments than the step's own. A FUNCTION step runs code
- * in the handler, and a CALL step runs a child job. */
+/* Sets has_pending_undo and the idempotency key, which come from other attachments. A FUNCTION
+ * step runs code in the handler, and a CALL step runs a child job. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
 {
     if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_CALL)
@@ -172,9 +172,14 @@ int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *lis
     if (!list->steps)
         return jobq__error_nomem();
     list->undos = jobq__undos_of(stored.items, stored.item_count);
-    for (size_t i = 0; i < stored.item_count; i++)
-        if (decode_entry(stored.items[i], stored.now_ms, &list->steps[list->count]))
-            jobq__step_list_add_undo_and_key(list, &list->steps[list->count++].info);
+    for (size_t i = 0; i < stored.item_count; i++) {
+        jobq__listed_step *entry = &list->steps[list->count];
+
+        if (!decode_entry(stored.items[i], stored.now_ms, entry))
+            continue;
+        jobq__step_list_add_undo_and_key(list, &entry->info);
+        list->count++;
+    }
     qsort(list->steps, list->count, sizeof(*list->steps), compare_steps);
     return 0;
 }
@@ -197,16 +202,12 @@ int jobq_queue_steps(jobq_queue *queue, const char *id,
 bool jobq__step_list_has_record(const jobq__step_list *list, char key_kind,
                                 const jobq_step_info *info)
 {
-    /* undos.items has all of the job's records, including those of its steps. */
-    const jobq_slice record = jobq__step_attachment_find(list->undos.items, list->undos.item_count,
-                                                         key_kind, info->name, info->occurrence);
-
-    return record.p != NULL;
+    return find_attachment(list, key_kind, info).p != NULL;
 }
 
 const char *jobq__step_list_title(jobq__step_list *list, const char *name, int64_t occurrence)
 {
-    char title[JOBQ__STEP_NAME_MAX + 24];
+    char title[JOBQ__STEP_NAME_MAX + 24]; /* with room for a suffix, as in "charge #2" */
 
     if (occurrence == 0)
         return name;

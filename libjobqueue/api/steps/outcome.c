@@ -59,9 +59,12 @@ static bool report_if_suspended(const jobq_job *job, jobq_step *step)
     return true;
 }
 
-/* Stores the step or undo as done. `reason` is NULL, or says why the function's result could not be
- * kept. The result of an undo is ignored. */
-static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, const char *reason)
+/* Stores the step or undo as done. The result of an undo is ignored.
+ *
+ * `why_lost` is NULL, or says why the function's result could not be kept. The step is then done
+ * all the same, so that its work is not repeated, but has an error in place of its result. */
+static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
+                        const char *why_lost)
 {
     jobq__begun_step *begun;
     jobq__step_record record;
@@ -81,8 +84,8 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
         record.done_in_fence = job->fence; /* the fence is the number of the current run */
     } else {
         record.value = result;
-        record.error_class = reason ? "result_lost" : NULL;
-        record.error_message = reason;
+        record.error_class = why_lost ? "result_lost" : NULL;
+        record.error_message = why_lost;
     }
     record.ended_at_ms = jobq__steps_now(job);
     rc = jobq__step_check_value("step", begun->name, record.value, jobq__job_max_result(job));
@@ -121,6 +124,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     const jobq__policy policy = jobq__steps_policy(job, failure->options, is_undo(begun));
     jobq__step_record record = begun->record;
     const bool will_retry = jobq__step_count_failure(job, &record, &policy, failure, error);
+    const int64_t next_run_at_ms = will_retry ? record.due_at_ms : record.ended_at_ms;
     jobq__step_write write = {.record = &record, .makes_no_progress = will_retry};
     int rc;
 
@@ -135,9 +139,9 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
 
     if (!job->suspended) /* if several steps fail in one run, the first error is reported */
         job->suspension_error = error;
-    if (will_retry)
+    if (will_retry) /* only for this run; the stored record stays RUNNING */
         begun->record.state = JOBQ_STEP_SUSPENDED;
-    jobq__steps_suspend(job, will_retry ? record.due_at_ms : record.ended_at_ms, step_out);
+    jobq__steps_suspend(job, next_run_at_ms, step_out);
     jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_to_public(begun, step_out);
     if (is_undo(begun) && !will_retry)
@@ -167,12 +171,14 @@ static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_re
 {
     if (record->value.body) {
         if (record->value.n > begun->cursor_capacity) {
-            char *cursor = jobq__arena_alloc(&job->arena, record->value.n * 2);
+            /* The arena cannot free the old buffer, so leave room for the cursor to grow. */
+            const size_t capacity = record->value.n * 2;
+            char *cursor = jobq__arena_alloc(&job->arena, capacity);
 
             if (!cursor)
                 return jobq__error_nomem();
             begun->cursor = cursor;
-            begun->cursor_capacity = record->value.n * 2;
+            begun->cursor_capacity = capacity;
         }
         record->value.body = memcpy(begun->cursor, record->value.body, record->value.n);
     }

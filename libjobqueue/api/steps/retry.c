@@ -24,8 +24,9 @@ int64_t jobq__step_retry_delay(const jobq_job *job, const jobq__policy *policy, 
                                                       policy->jitter, jobq__rng_unit());
     const bool is_late =
         policy->retry_until_at_ms && jobq__steps_now(job) + delay_ms >= policy->retry_until_at_ms;
+    const bool is_out_of_tries = policy->tries > 0 && failures >= policy->tries;
 
-    return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
+    return is_late || is_out_of_tries ? -1 : delay_ms;
 }
 
 /* Converts a step's failure to an error of the job, with a location such as `step "charge" at
@@ -116,12 +117,13 @@ void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq_
 
     if (strcmp(failure.error_class, "crashed") == 0)
         record->crashes++;
-    record->error_code = failure.code;
+    record->error_code = (jobq_step_value){0}; /* only an exception has a code */
 
-    policy.backoff = (jobq__backoff){.count = 1}; /* a single delay of 0 */
     /* With unlimited tries (0), max_crashes still ends a step that keeps crashing. */
     has_crashed_too_often =
         policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes;
+    /* Ask whether an immediate retry is allowed, by using a backoff whose only delay is 0. */
+    policy.backoff = (jobq__backoff){.count = 1};
     is_final = jobq__step_retry_delay(job, &policy, record->failures + 1) < 0 ||
                forbids_retry(&policy, &failure) || has_crashed_too_often;
     set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);

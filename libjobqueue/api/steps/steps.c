@@ -76,6 +76,9 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
     return rc;
 }
 
+/* When a dead job is retried, a failed step runs again only if the handler had not caught its
+ * failure. A failure normally counts as caught once another step begins. That does not hold for
+ * concurrent branches, so such a handler reports each catch through jobq_job_step_caught. */
 void jobq_job_steps_set_concurrent(jobq_job *job)
 {
     if (job)
@@ -92,6 +95,7 @@ void jobq_job_step_caught(jobq_job *job, const jobq_step *step)
 
 static int check_call(const jobq_call *call, const jobq_step *children_out)
 {
+    /* Applications know the timeout as the argument `within`. -1 means no timeout. */
     if (call->timeout_ms < -1 || call->timeout_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("within", "within must be 0 to 315619200 seconds, got %lld ms",
                                    (long long)call->timeout_ms);
@@ -99,7 +103,7 @@ static int check_call(const jobq_call *call, const jobq_step *children_out)
         return jobq__error_set(JOBQ_ELIMIT,
                                "a call can have at most %d child jobs, got %zu; make several calls",
                                JOBQ__CALL_MAX_CHILDREN, call->count);
-    for (size_t i = 0; i < call->count; i++)
+    for (size_t i = 0; i < call->count; i++) /* without children, the arrays may be NULL */
         if (!call->messages || !call->messages[i] || !children_out)
             return jobq__error_set(JOBQ_EINVAL, "the messages and children_out must not be NULL");
     return 0;

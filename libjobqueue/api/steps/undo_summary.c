@@ -115,6 +115,8 @@ int jobq__step_summary_add_undos(jobq_step_summary *summary, jobq__step_list *li
         if (rc < 0)
             return rc;
     }
+    /* There is no choice of step once a rollback has begun: a retry continues a failed rollback,
+     * and repeats the undone steps after a complete one. */
     if (job->state == JOBQ_DEAD && (summary->undo_state == JOBQ_UNDO_STATE_NONE ||
                                     summary->undo_state == JOBQ_UNDO_STATE_PENDING))
         add_allowed_retries(summary, list);

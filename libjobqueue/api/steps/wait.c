@@ -40,7 +40,10 @@ static int check_duration(const char *what, int64_t ms, int64_t min_ms)
 static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int64_t duration_ms)
 {
     jobq__step_record record = begun->record;
-    jobq__step_write write = {.record = begun->is_stored ? NULL : &record, .awaited = key};
+    jobq__step_write write = {.awaited = key};
+
+    if (begun->is_stored)
+        return jobq__steps_write(job, begun, &write);
 
     record.state = JOBQ_STEP_SUSPENDED;
     /* Our estimate of the store's clock may be behind. Adding the largest possible lag ensures that
@@ -48,6 +51,7 @@ static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int
     if (duration_ms > 0)
         record.started_at_ms = jobq__steps_now(job) + jobq__steps_clock_lag(job);
     record.due_at_ms = duration_ms < 0 ? 0 : record.started_at_ms + duration_ms;
+    write.record = &record;
     return jobq__steps_write(job, begun, &write);
 }
 
@@ -153,8 +157,13 @@ static const char *join_names(jobq_job *job, const signal_wait *wait)
     char *text = jobq__arena_alloc(&job->arena, wait->count * (JOBQ__STEP_NAME_MAX + 2));
     char *end = text;
 
-    for (size_t i = 0; text && i < wait->count; i++)
-        end = stpcpy(stpcpy(end, i ? ", " : ""), wait->names[i]);
+    if (!text)
+        return NULL;
+    for (size_t i = 0; i < wait->count; i++) {
+        if (i > 0)
+            end = stpcpy(end, ", ");
+        end = stpcpy(end, wait->names[i]);
+    }
     return text;
 }
 
@@ -185,7 +194,7 @@ static int continue_wait(jobq_job *job, jobq__begun_step *begun, const signal_wa
         rc = await_key(job, begun, key, timeout_ms);
         if (rc < 0)
             return rc;
-        if (!jobq__steps_get(job, key).p)
+        if (!jobq__steps_get(job, key).p) /* still no signal: time out, or go on waiting */
             return is_due(job, begun) ? end_wait(job, begun, wait, &found) : 0;
 
         /* await_key found the key already written: a signal has arrived during this run, so search

@@ -12,37 +12,51 @@
 #include "util/error.h"
 
 struct jobq_message {
-    jobq__buf name, body;
-    jobq__buf header; /* the encoded options */
+    /* Set by the application, as are the payload, context and guard below. */
+    jobq__buf name;
+    jobq_conf *options; /* such as `queue`, `delay` and `tries` */
+
+    /* The payload is either built with `writer`, or given already encoded as `body`. */
+    jobq_writer *writer; /* created on first use */
+    bool has_body;       /* `body` is set, and `writer` is ignored */
+    int format;          /* JOBQ_FORMAT_* of `body` */
+    jobq__buf body;
+
+    /* The context: key-value strings, such as trace ids, that are stored with the job. */
+    jobq__pair *context; /* points into context_arena */
+    size_t context_count, context_bytes;
+    jobq__arena context_arena;
+
+    /* The guard: a Lua script that Redis runs to decide whether to accept the push. */
+    bool has_guard;
+    jobq_statement guard; /* points into guard_arena */
+    jobq__arena guard_arena;
+
+    /* Set only while a flow (a chain, batch or graph) encodes the message as one of its jobs. */
+    jobq__flow_link flow;           /* tells the job which flow it belongs to */
+    jobq__inherited_tags inherited; /* the tags that it gets besides its own */
+
+    /* Memory that the library fills during a push. */
+    jobq__buf header; /* the encoded options and context */
     /* The whole encoded push, if its check for duplicates must wait until the application's
      * transaction has committed (api/client/push.c). */
     jobq__buf deferred;
-    jobq_writer *writer; /* builds the payload; created on first use */
-    bool has_body;       /* the payload is in `body`, already encoded, and `writer` is ignored */
-    int format;          /* JOBQ_FORMAT_* of `body` */
-    jobq_conf *options;  /* the push options */
-    jobq__arena context_arena; /* owns the context */
-    jobq__pair *context;       /* strings, such as trace ids, that are stored with the job */
-    size_t context_count, context_bytes;
-    /* These two are set only while a flow (a chain, batch or graph) encodes the message. */
-    jobq__flow_link flow;
-    jobq__inherited_tags inherited;
-    bool has_guard;
-    jobq_statement guard; /* a Lua condition for the push; points into guard_arena */
-    jobq__arena guard_arena;
     jobq_batch scratch; /* owns the unique key that a schedule gives its job */
+
     /* The result of the last push. */
     char id[JOBQ_ID_SIZE];
     int result; /* see jobq_message_result */
     struct jobq_error error;
 };
 
-/* Whether this process has tried to push a job or a flow. */
+/* Whether this process has tried to push a job or a flow. A worker learns from it that loading the
+ * application again in each child would repeat those pushes (worker/master/preflight.c). */
 extern _Atomic bool jobq__has_pushed;
 
 /* Writes the comma-separated list of the message's tags, and returns it. */
 jobq_slice jobq__message_tags(const jobq_message *m, char out[JOBQ__TAG_LIST_SIZE]);
-/* Validates and encodes the message. `item` borrows from it. `queue` is the default queue. */
-int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item);
+/* Validates and encodes the message. `item` borrows from it. */
+int jobq__message_prepare(jobq_message *m, const char *default_queue, int64_t max_payload,
+                          jobq_push *item);
 
 #endif

@@ -61,6 +61,7 @@ static int check_dependent_options(const jobq_conf *options)
             continue;
         jobq__conf_format_merged_name(options, rules[i].name, name, sizeof(name));
         jobq__conf_format_merged_name(options, rules[i].needs, needs, sizeof(needs));
+        /* Only `on_duplicate` is needed with a particular value. */
         return jobq__error_invalid(
             name, "option \"%s\" needs option \"%s\"%s", name, needs,
             strcmp(rules[i].needs, "on_duplicate") == 0 ? " to be \"replace\"" : "");
@@ -77,14 +78,14 @@ static int check_dependent_options(const jobq_conf *options)
     return 0;
 }
 
-static void copy_store_options(jobq_message *m, const char *queue, jobq_push *item)
+static void copy_store_options(jobq_message *m, const char *default_queue, jobq_push *item)
 {
     const jobq__settings *s = &m->options->s;
 
     /* key_owner, the last field, is an output buffer. Clearing its first byte is enough. */
     memset(item, 0, offsetof(jobq_push, key_owner));
     item->key_owner[0] = '\0';
-    item->queue = jobq__slice_text(s->queue ? s->queue : queue);
+    item->queue = jobq__slice_text(s->queue ? s->queue : default_queue);
     item->name = jobq__slice(m->name.p, m->name.n);
     item->unique = jobq__slice_text(s->unique);
     item->group = jobq__slice_text(s->group);
@@ -200,7 +201,8 @@ static int encode_body_and_header(jobq_message *m, int64_t max_payload, jobq_pus
     return rc;
 }
 
-int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item)
+int jobq__message_prepare(jobq_message *m, const char *default_queue, int64_t max_payload,
+                          jobq_push *item)
 {
     int rc;
 
@@ -216,7 +218,7 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     if (rc < 0)
         return rc;
 
-    copy_store_options(m, queue, item);
+    copy_store_options(m, default_queue, item);
     rc = encode_body_and_header(m, max_payload, item);
     if (rc < 0)
         return rc;
@@ -224,7 +226,8 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     item->fresh_id = m->options->s.id == NULL;
     if (item->fresh_id) {
         jobq__id_new_job(m->id);
-        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET); /* embeds a hash of the queue */
+        /* Four digits become a hash of the queue's name, which helps a store to find the job. */
+        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET);
     } else { /* the option parser has validated the length */
         memcpy(m->id, m->options->s.id, strlen(m->options->s.id) + 1);
     }

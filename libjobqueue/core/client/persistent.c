@@ -116,6 +116,11 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
+static bool has_entry(const jobq_connection_cache *cache, jobq_slice key)
+{
+    return find_entry(cache, key) < cache->count;
+}
+
 /* Whether the store is worth caching. It has no key if persistence is off. A store that only pushes
  * through the application's database connection (view.c) has no open connection. It is still
  * cached, because it remembers its database's id, which takes a connection to find out. */
@@ -147,14 +152,18 @@ void jobq_connection_cache_free(jobq_connection_cache *cache)
     jobq__free(cache);
 }
 
+/* Replaces the store of a new handle, which has not connected yet, with a matching cached one. */
 void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *queue)
 {
     size_t i;
 
-    if (!cache || !queue || !queue->conf->s.persistent ||
-        !(queue->store->driver->features & JOBQ_FEATURE_SHARED) ||
-        !set_cache_key(queue->store, queue->conf))
+    if (!cache || !queue || !queue->conf->s.persistent)
         return;
+    if (!(queue->store->driver->features & JOBQ_FEATURE_SHARED)) /* the in-memory store */
+        return;
+    if (!set_cache_key(queue->store, queue->conf))
+        return;
+
     close_expired(cache);
     i = find_entry(cache, queue->store->cache.key);
     if (i == cache->count)
@@ -163,14 +172,16 @@ void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *que
     queue->store = remove_entry(cache, i);
 }
 
+/* Frees the handle, and caches its store if possible. The cache holds one store per key. */
 void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue)
 {
     jobq__store *store = queue ? queue->store : NULL;
 
-    if (cache && store && can_persist(store) &&
-        find_entry(cache, store->cache.key) == cache->count) {
+    if (cache && store && can_persist(store) && !has_entry(cache, store->cache.key)) {
+        /* These need the connection. A handle that has reserved jobs is registered as a worker. */
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_spare_worker(queue);
+
         if (!store->cache.idle_since_ms) /* still set if the handle never used the connection */
             store->cache.idle_since_ms = jobq__clock_mono_ms();
         if (!store->cache.expires_ms)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides from two DSNs whether a queue's store is in the application's database.
+ * Decides from two DSNs whether a queue's store is in the application's database. The framework
+ * adapters ask, because only then can a push be part of the application's transaction.
  */
 #include <jobqueue/sys/view.h>
 #include <stdlib.h>

@@ -10,7 +10,8 @@
  *
  * The application may keep its transaction open for long, so the statements avoid locking rows that
  * workers need. On a database server, the parent connects only briefly: to migrate, to identify its
- * database, and to write rows that other producers need too, such as unique keys.
+ * database, and to write rows that other producers need too, such as unique keys. On SQLite
+ * (has_single_writer), the parent would wait for the application's lock, so the view does all that.
  */
 #include "core/client/view.h"
 
@@ -109,13 +110,17 @@ static void add_key_params(jobq__view_op *op, jobq_slice queue, jobq_kv item)
     jobq__view_bind_bytes(op, item.value);
 }
 
+/* Writes the keys with multi-row INSERTs, each with as many rows as fit. */
 static void insert_keys(jobq__view_op *op, const jobq_kv_commit *commit)
 {
-    for (size_t i = 0; i < commit->write_count && !op->error;) {
+    size_t next = 0;
+
+    while (next < commit->write_count && !op->error) {
         jobq__buf_adds(&op->text, op->connection->sql->keys_add);
-        for (size_t count = 0; i < commit->write_count && jobq__view_has_room(op, count); count++) {
-            jobq__buf_addf(&op->text, "%s %s", count ? "," : "", op->connection->sql->keys_add_row);
-            add_key_params(op, commit->queue, commit->writes[i++]);
+        for (size_t rows = 0; next < commit->write_count && jobq__view_has_room(op, rows); rows++) {
+            jobq__buf_addf(&op->text, "%s %s", rows ? "," : "", op->connection->sql->keys_add_row);
+            add_key_params(op, commit->queue, commit->writes[next]);
+            next++;
         }
         jobq__view_run(op, jobq__buf_text(&op->text));
     }
@@ -149,7 +154,8 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
     return jobq__view_end(&op);
 }
 
-/* Compare-and-swap: writes `change` if its key is missing or has the value `expected`. */
+/* Compare-and-swap: writes `change` if its key is missing or has the value `expected`.
+ * *current_out is the key's value afterwards, which shows whether the write took place. */
 int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jobq_slice expected,
                         jobq_batch *out, jobq_slice *current_out)
 {
@@ -166,29 +172,31 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     return jobq__view_end(&op);
 }
 
-/* Stores a message, such as a signal, for the job `id`. */
+/* Stores a message for the job `id`, such as an approval that the job waits for (a signal). */
 int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
 {
+    enum { QUEUE_COLUMN, IS_DEAD_COLUMN };
     jobq_slice queue;
     jobq__view_op op;
-    int rc;
 
     jobq__view_begin_with_recheck(&op, connection_of(handle));
-    /* The query takes the id twice, and returns the job's queue and whether the job is dead. */
+    /* The query takes the id twice. */
     jobq__view_bind_text(&op, id);
     jobq__view_bind_text(&op, id);
     jobq__view_run(&op, op.connection->sql->job_queue_get);
-    queue = jobq__view_value(&op, 0);
-    if (queue.p && jobq__is_queue_name(queue)) {
-        *is_dead_out = jobq__view_integer(&op, 1) != 0;
-        jobq__view_bind_text(&op, queue);
-        jobq__view_bind_text(&op, id);
-        jobq__view_bind_bytes(&op, message);
-        jobq__view_run(&op, op.connection->sql->message_add);
-        return jobq__view_end(&op);
+    queue = jobq__view_value(&op, QUEUE_COLUMN);
+    if (!queue.p || !jobq__is_queue_name(queue)) {
+        const int rc = jobq__view_end(&op);
+
+        return rc < 0 ? rc : JOBQ_ENOTFOUND;
     }
-    rc = jobq__view_end(&op);
-    return rc < 0 ? rc : JOBQ_ENOTFOUND;
+    *is_dead_out = jobq__view_integer(&op, IS_DEAD_COLUMN) != 0;
+
+    jobq__view_bind_text(&op, queue);
+    jobq__view_bind_text(&op, id);
+    jobq__view_bind_bytes(&op, message);
+    jobq__view_run(&op, op.connection->sql->message_add);
+    return jobq__view_end(&op);
 }
 
 /* ---- the handle ------------------------------------------------------------------------------ */
@@ -200,6 +208,8 @@ jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
     return queue->parent && !connection_of(queue)->sql->has_single_writer ? queue->parent : queue;
 }
 
+/* An empty operation suffices: jobq__view_begin fails if the application's connection leads to
+ * another database than the store's. */
 int jobq__view_check_database(jobq_queue *handle)
 {
     jobq__view_op op;
@@ -250,7 +260,9 @@ int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_
                                             .execute = execute_fn,
                                             .user_data = user_data,
                                             .id = connection_id};
-    v->driver.close = real->close; /* for v->connection.builder */
+
+    /* A server's driver needs a handle to build SQL. That handle never connects. */
+    v->driver.close = real->close;
     rc = real->tx_dialect->has_single_writer
              ? 0
              : real->open(&parent->store->config, &v->connection.builder);
@@ -270,7 +282,7 @@ void jobq_view_free(jobq_queue *handle)
     if (v->connection.builder)
         v->driver.close(v->connection.builder);
     jobq_conf_free(handle->conf);
-    jobq__free(handle->items);
+    jobq__free(handle->items); /* the buffer of jobq_queue_push_many */
     jobq__free(handle);
 }
 

@@ -7,8 +7,9 @@
  * operation therefore begins by comparing the two. The store's own connection belongs to the view's
  * parent, the ordinary handle from which it was created.
  *
- * On SQLite (has_single_writer), an operation also runs inside a savepoint, takes the write lock
- * and creates the schema if it is missing.
+ * - A database server reports an id. That costs a round trip, so a match is remembered.
+ * - On SQLite (has_single_writer and store->file are set), the files are compared every time. The
+ *   operation also runs inside a savepoint, takes the write lock and creates a missing schema.
  */
 #include "core/client/view_operation.h"
 
@@ -19,7 +20,7 @@
 #include "driver/store.h"
 #include "util/error.h"
 
-enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the values of database_get */
+enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the columns of sql->database_get */
 
 /* Closes the parent's connection if it was opened only for the preceding call, so that a view
  * leaves no idle connection. The last error is preserved. */
@@ -34,6 +35,8 @@ static void disconnect_unless_was_open(jobq__store *store, bool was_open)
     jobq__error_restore(&saved);
 }
 
+/* Writes keys on the store's own connection, so that they do not stay locked until the application
+ * commits. */
 int jobq__view_commit_through_parent(const jobq__view_connection *connection,
                                      jobq_kv_commit *commit)
 {
@@ -123,7 +126,7 @@ static void create_schema(jobq__view_op *op)
     while (!op->error && strchr(rest, ';')) {
         const size_t length = op->connection->sql->statement_length(rest);
 
-        if (length == 0)
+        if (length == 0) /* a statement remains, so only an allocation can have failed */
             jobq__view_keep_error(op, jobq__error_nomem());
         jobq__view_run_text(op, jobq__slice(rest, length));
         rest += length;
@@ -142,18 +145,17 @@ static void ensure_schema(jobq__view_op *op)
     jobq__view_run(op, sql->has_schema);
     if (jobq__view_integer(op, 0)) {
         jobq__view_run(op, sql->version_get);
-        schema = (jobq__schema){jobq__view_integer(op, 0), jobq__view_integer(op, 1)};
+        schema = (jobq__schema){.version = jobq__view_integer(op, 0),
+                                .compatible_version = jobq__view_integer(op, 1)};
     }
     if (op->error || schema.version == sql->version)
         return;
-    if (schema.version != 0 || !store->config.migrate) {
-        /* Fails if the schema is missing or its version is incompatible. */
-        const int state = jobq__schema_require(schema, store->driver->name, store->masked_dsn);
-
-        jobq__view_keep_error(op, state < 0 ? state : 0);
+    if (schema.version == 0 && store->config.migrate) {
+        create_schema(op);
         return;
     }
-    create_schema(op);
+    /* This fails if the schema is missing or its version is incompatible. */
+    jobq__view_keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
 }
 
 void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
@@ -165,9 +167,11 @@ void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
         jobq__view_verify_database(op);
     if (!connection->sql->has_single_writer)
         return;
+
     jobq__view_run(op, connection->sql->savepoint);
     op->has_savepoint = op->error == 0;
     jobq__view_run(op, connection->sql->lock);
+    /* JOBQ_ECALLBACK means that the application's connection has rejected the statement. */
     op->lock_failed = op->has_savepoint && op->error == JOBQ_ECALLBACK;
     ensure_schema(op);
 }

@@ -40,7 +40,7 @@ void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes)
 {
     bool out_of_memory = false;
 
-    if (op->connection->sql->sends_hex)
+    if (op->connection->sql->sends_hex) /* MySQL and PostgreSQL take text such as \x00ff */
         jobq__view_bind(op, jobq__tx_hex(&op->memory, bytes, &out_of_memory));
     else
         jobq__view_bind(
@@ -53,7 +53,8 @@ bool jobq__view_has_room(const jobq__view_op *op, size_t count)
     return count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
 }
 
-/* Lets the store's driver build params->statement, from either params->sql or params->push. */
+/* Lets the store's driver build params->statement, either by qualifying the table names in
+ * params->sql, or as the statement that stores the job params->push. */
 static void build_statement(jobq__view_op *op, jobq_tx_params *params)
 {
     const jobq__store *store = op->connection->parent->store;
@@ -81,7 +82,7 @@ void jobq__view_execute(jobq__view_op *op, jobq_statement statement)
     jobq__buf_reset(&op->rows.values);
     if (!op->error && (op->text.failed || op->params.failed))
         jobq__view_keep_error(op, jobq__error_nomem());
-    if (!op->error)
+    if (!op->error) /* rewrite the placeholders in the style of the application's client */
         jobq__view_keep_error(
             op, jobq__statement_adapt(&op->memory.arena, connection->placeholders, &statement));
     if (!op->error && !connection->execute(connection->user_data, &statement, &op->rows))
@@ -136,7 +137,7 @@ int64_t jobq__view_integer(const jobq__view_op *op, size_t i)
     return text ? strtoll(text, NULL, 10) : 0;
 }
 
-/* Decodes the first value of the result, which is hexadecimal. */
+/* Decodes the first value of the result, which is hexadecimal. A NUL follows the bytes. */
 jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out)
 {
     const jobq_slice hex = jobq__view_value(op, 0);

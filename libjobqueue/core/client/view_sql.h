@@ -25,12 +25,13 @@ typedef struct {
     const jobq_tx_dialect *sql; /* the statements for the parent's kind of database */
     void *builder;    /* a handle of the parent's driver, only for building SQL; NULL on SQLite */
     int placeholders; /* JOBQ_PLACEHOLDER_*: the style that the application's client expects */
-    jobq_execute_fn execute;
+    jobq_execute_fn execute; /* the PHP or Python callback that runs a statement */
     void *user_data;
-    uint64_t id;           /* 0 = unknown */
+    uint64_t id;           /* the same for all views on this connection; 0 = unknown */
     bool is_same_database; /* it is known to lead to the parent's database */
 } jobq__view_connection;
 
+/* A statement's result, which `execute` fills with text values, row by row. */
 struct jobq_rows {
     jobq_batch *memory;
     jobq__buf values; /* an array of NUL-terminated jobq_slice */
@@ -39,13 +40,17 @@ struct jobq_rows {
 /* One operation, such as a push, which can take several statements. */
 typedef struct {
     jobq__view_connection *connection;
-    int error;
-    bool has_savepoint;
-    bool lock_failed; /* SQLite refused the write lock */
-    jobq_batch memory;
-    jobq__buf text, params; /* the next statement; `params` is an array of jobq_param */
-    size_t bytes;           /* the size of its parameters */
-    jobq_rows rows;         /* the result of the last statement */
+    int error;          /* the first error code, or 0 */
+    bool has_savepoint; /* SQLite: jobq__view_end must release a savepoint */
+    bool lock_failed;   /* SQLite: the write lock was refused */
+    jobq_batch memory;  /* an arena that jobq__view_end frees */
+
+    /* The next statement. Executing it resets these. */
+    jobq__buf text;   /* for callers that assemble their SQL from pieces */
+    jobq__buf params; /* an array of jobq_param */
+    size_t bytes;     /* the size of the parameters' values */
+
+    jobq_rows rows; /* the result of the last statement */
 } jobq__view_op;
 
 /* Fails the operation if `rc` is its first error. */
@@ -58,9 +63,9 @@ void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes);
 /* Whether the next statement, which has `count` jobs or keys so far, can take another. */
 bool jobq__view_has_room(const jobq__view_op *op, size_t count);
 
-/* Executes one of connection->sql with the bound parameters. */
+/* Executes one of connection->sql with the bound parameters, after qualifying its table names. */
 void jobq__view_run(jobq__view_op *op, const char *sql);
-/* The same for final SQL text, which the driver need not expand. */
+/* The same for SQL whose table names are final. */
 void jobq__view_run_text(jobq__view_op *op, jobq_slice text);
 /* Returns the statement that stores a job, including its parameters. */
 jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item);

@@ -32,23 +32,31 @@ typedef struct {
     bool began_step; /* this run has begun a step; never set in a run for undos */
 } jobq__cause;
 
-/* A disposition: the policy's decision on what happens to the job next. `op` is DONE, RETRY (after
- * delay_ms), REQUEUE (as if never reserved), DEAD, or BLOCK (wait for a concurrency or rate limit).
- * A comment that starts with one of these applies only to that `op`. */
+/* What happens to the job next. `op` is DONE, RETRY (after delay_ms), REQUEUE (as if never
+ * reserved), DEAD, or BLOCK (wait for a concurrency or rate limit). */
 typedef struct {
-    uint8_t op, reason;      /* JOBQ_OP_*, JOBQ__REASON_* */
-    uint8_t cause;           /* JOBQ__CAUSE_* */
-    bool omits_failure_hook; /* DEAD: skip the `failed` callback; a framework has done its work */
+    uint8_t op;     /* JOBQ_OP_* */
+    uint8_t reason; /* JOBQ__REASON_*, such as why the job is dead */
+    uint8_t cause;  /* the `kind` of the run's jobq__cause */
     int64_t delay_ms;
-    int64_t keep_ms;        /* DONE, DEAD: how long the job is retained */
-    bool keep_tombstone;    /* DONE: keep only the job's id, for deduplication */
-    bool awaits;            /* RETRY: the job is suspended, and may be woken early */
-    bool has_result;        /* DONE: the settlement includes the result */
-    jobq_counters counters; /* the updated counters */
-    bool is_skipped;        /* DONE: the job did not run; its chain, batch or graph has stopped */
-    bool leaves_undos;      /* DEAD: some steps have not been undone */
-    bool begins_undos;      /* RETRY: the next run undoes the failed or cancelled job */
-    jobq_slice lane;        /* BLOCK: the waiting line to join; NULL = its current one */
+    int64_t keep_ms;        /* how long a done or dead job is retained */
+    jobq_counters counters; /* the job's deliveries, failures and so on, after this run */
+
+    /* Only for DONE: */
+    bool has_result;     /* the handler's result is to be stored */
+    bool keep_tombstone; /* keep only the job's id, for deduplication */
+    bool is_skipped;     /* the job did not run, because its chain, batch or graph has stopped */
+
+    /* Only for RETRY: */
+    bool awaits; /* the job is suspended in a step, and may be woken before the delay is over */
+    bool begins_undos; /* the next run undoes the failed or cancelled job */
+
+    /* Only for DEAD: */
+    bool omits_failure_hook; /* skip the `failed` callback; a framework has done its work */
+    bool leaves_undos;       /* some steps have not been undone */
+
+    /* Only for BLOCK: the list of blocked jobs to join. NULL means the job's current one. */
+    jobq_slice lane;
 } jobq__disposition;
 
 /* Returns the outcome that the history, the metrics and the log show. */
@@ -86,7 +94,8 @@ void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__di
  * worker. That is keep_dead_ms (0 = forever), or longer if tracking or deduplication needs it. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
 
-/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
+/* Whether a run adds an entry to the job's history. The settlement is the store write that carries
+ * out its disposition. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
 #endif

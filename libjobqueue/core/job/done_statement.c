@@ -14,7 +14,7 @@
  * Allocates from job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *settlement)
 {
-    const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
+    const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1 /* none */};
     jobq__disposition disposition;
     jobq__buf buf = {0};
 
@@ -77,7 +77,7 @@ static int build_done_statement(jobq_job *job, int placeholders,
     rc = jobq__placeholders_check(placeholders);
     if (rc < 0)
         return rc;
-    rc = jobq__job_acquire_store(job, &access);
+    rc = jobq__job_acquire_store(job, &access); /* also rejects a NULL job */
     if (rc < 0)
         return rc;
 
@@ -86,6 +86,7 @@ static int build_done_statement(jobq_job *job, int placeholders,
         return jobq__job_release_store(job, &access, /* for_done */ false, 0);
     }
     rc = build_done_sql(job, &access, placeholders, statement_out);
+    /* `for_done` tells the worker that the application may now complete the job itself. */
     return jobq__job_release_store(job, &access, /* for_done */ true, rc);
 }
 
