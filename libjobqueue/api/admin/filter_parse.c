@@ -54,10 +54,10 @@ static int parse_states(const char *name, unsigned *states_out)
 
 static int check_numbers(const jobq_filter *f)
 {
-    const char *age = f->older_than_ms < 0 ? "older_than" : "newer_than";
+    const char *age_field = f->older_than_ms < 0 ? "older_than" : "newer_than";
 
     if (f->older_than_ms < 0 || f->newer_than_ms < 0)
-        return jobq__error_invalid(age, "%s must be 0 or more seconds", age);
+        return jobq__error_invalid(age_field, "%s must be 0 or more seconds", age_field);
     if (f->larger_than < 0)
         return jobq__error_invalid(
             "larger_than", "larger_than must be 0 or more bytes, got %" PRId64, f->larger_than);
@@ -88,8 +88,9 @@ static int check_strings(const jobq_filter *f)
     return f->name ? jobq__check_name(f->name, strlen(f->name)) : 0;
 }
 
-/* Narrows the selection to dead jobs, because only those have a reason and a failure key. Cancelled
- * jobs are dead too, but are left out unless the filter's reason includes them. */
+/* Narrows the selection to dead jobs, because only those have a `reason` and a `key` (a hash that
+ * groups similar failures). Cancelled jobs are dead too, but are left out unless the reason is
+ * "cancelled" or "any". */
 static int restrict_to_dead(jobq__selection *s)
 {
     const jobq_filter *f = &s->filter;
@@ -117,5 +118,7 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
     if (check_numbers(f) < 0 || check_strings(f) < 0 ||
         (f->state && parse_states(f->state, &out->states) < 0))
         return JOBQ_EINVAL;
-    return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? restrict_to_dead(out) : 0;
+    if (f->reason || f->key || out->states == JOBQ__ONLY_DEAD)
+        return restrict_to_dead(out);
+    return 0;
 }

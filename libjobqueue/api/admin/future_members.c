@@ -21,16 +21,17 @@
 enum { PAGE_ITEMS = 100 /* flows or members per read; a member's record includes its payload */ };
 
 typedef struct {
-    jobq_slice flow;
-    int64_t index, created_at_ms;
+    jobq_slice flow; /* the flow's id */
+    int64_t index;   /* the member's position in it */
+    int64_t flow_created_at_ms;
 } future_member;
 
 typedef struct {
-    jobq__action_run *run;
+    jobq__action_run *run;            /* the operator's request, its filter and its results */
     jobq__txn home_txn;               /* reads the queue in which the flows are stored */
     future_member unread[PAGE_ITEMS]; /* their records have not been read yet */
     size_t unread_count;
-    int64_t flow_count; /* running chains and graphs */
+    bool home_has_flows; /* the current home has a running chain or graph */
 } search;
 
 /* Returns 1 if the encoded job matches, 0 if it does not or is damaged, or JOBQ_ENOMEM. */
@@ -40,10 +41,10 @@ static int matches_filter(const search *self, const future_member *member, jobq_
     jobq_push push = {0};
 
     jobq__decode_push(&in, &push);
-    /* A member is as old as its flow. */
-    return in.failed
-               ? 0
-               : jobq__selection_matches_push(&self->run->selection, &push, member->created_at_ms);
+    if (in.failed)
+        return 0;
+    /* For a filter such as --older-than, a member is as old as its flow. */
+    return jobq__selection_matches_push(&self->run->selection, &push, member->flow_created_at_ms);
 }
 
 static void report_skipped_member(jobq__action_run *run, jobq_slice flow)
@@ -64,7 +65,8 @@ static void flush_unread(search *self)
     jobq__txn txn;
 
     jobq__txn_init(&txn, self->home_txn.store, self->home_txn.queue);
-    jobq__txn_fail(&txn, self->home_txn.error);
+    if (self->home_txn.error)
+        jobq__txn_fail(&txn, self->home_txn.error); /* prevents further reads */
     for (const future_member *member = self->unread; member < end; member++)
         jobq__txn_prefetch(&txn, jobq__member_node_key(&txn, member->flow, member->index));
     for (const future_member *member = self->unread; member < end; member++) {
@@ -77,7 +79,8 @@ static void flush_unread(search *self)
         if (matches > 0)
             report_skipped_member(self->run, member->flow);
     }
-    jobq__txn_fail(&self->home_txn, txn.error);
+    if (txn.error)
+        jobq__txn_fail(&self->home_txn, txn.error);
     jobq__txn_free(&txn);
     self->unread_count = 0;
 }
@@ -87,12 +90,14 @@ static void flush_unread(search *self)
 static void add_members(search *self, jobq_slice flow)
 {
     jobq__flow_summary summary;
+    int64_t member_count;
 
     if (!jobq__flow_summary_get(&self->home_txn, flow, &summary) ||
         summary.state != JOBQ_FLOW_RUNNING || summary.kind == JOBQ_FLOW_BATCH)
         return;
-    self->flow_count++;
-    for (int64_t index = 0; index < summary.created && !self->home_txn.error; index++) {
+    self->home_has_flows = true;
+    member_count = summary.created;
+    for (int64_t index = 0; index < member_count && !self->home_txn.error; index++) {
         self->unread[self->unread_count++] = (future_member){flow, index, summary.created_at_ms};
         if (self->unread_count == PAGE_ITEMS)
             flush_unread(self);
@@ -111,15 +116,15 @@ static jobq_slice flow_of_key(jobq_slice key)
 /* Reports the matching members of all unfinished flows that are stored in the queue `home`. */
 static int search_queue(search *self, jobq_slice home)
 {
-    const int64_t earlier_flows = self->flow_count;
+    const jobq_slice any_flow = {0};
     jobq__txn *txn = &self->home_txn;
     jobq_kv_range page;
     jobq_slice flow;
     int rc;
 
+    self->home_has_flows = false;
     jobq__txn_init(txn, self->run->queue->store, home);
-    page = jobq__txn_prefix_range(txn, jobq__flow_unfinished_key(txn, jobq__slice(NULL, 0)),
-                                  PAGE_ITEMS);
+    page = jobq__txn_prefix_range(txn, jobq__flow_unfinished_key(txn, any_flow), PAGE_ITEMS);
     while (jobq__txn_next_page(txn, &page)) {
         for (size_t i = 0; i < page.count; i++) {
             flow = flow_of_key(page.items[i].key);
@@ -138,7 +143,7 @@ static int search_queue(search *self, jobq_slice home)
     jobq__txn_free(txn);
     /* A flow sends a member to another queue as a message, so the job is briefly in neither place.
      * Deliver those messages now, so that the caller's next scan of the queues finds the jobs. */
-    if (rc == 0 && self->flow_count > earlier_flows)
+    if (rc == 0 && self->home_has_flows)
         jobq__coordinator_catch_up(self->run->queue->store, home, JOBQ__CATCH_UP_MS);
     return rc;
 }
@@ -149,9 +154,11 @@ int jobq__skip_future_members(jobq__action_run *run, bool *has_flows_out)
     jobq_batch homes = {0};
     int rc = jobq__index_queues(run->queue->store, JOBQ__KEY_FLOW, &homes);
 
-    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next)
+    *has_flows_out = false;
+    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
         rc = search_queue(&self, home->queue);
-    *has_flows_out = self.flow_count > 0;
+        *has_flows_out |= self.home_has_flows;
+    }
     jobq__batch_free(&homes);
     return jobq__count_if_failed(run->queue, rc);
 }

@@ -41,6 +41,7 @@ static int parse_cursor(const char *text, position *out)
             return jobq__error_invalid_cursor();
         text += n + (text[n] == '.');
     }
+    /* The caller adds 1 to at_ms, which must not overflow. */
     return *text || out->at_ms == INT64_MAX ? jobq__error_invalid_cursor() : 0;
 }
 
@@ -51,8 +52,9 @@ static jobq_slice format_cursor(position at, char out[CURSOR_SIZE])
     return jobq__slice_text(out);
 }
 
-/* Returns how many of a chunk's oldest summaries follow `after`, or INT64_MAX if all do. The chunks
- * of one millisecond are listed from the highest key to the lowest. */
+/* Returns how many of a chunk's summaries a listing that stopped at `after` has yet to show, or
+ * INT64_MAX for all. The chunk is never newer than `after`, and the chunks of one millisecond are
+ * listed from the highest key to the lowest. */
 static int64_t count_unlisted(int64_t chunk_at_ms, int64_t chunk_key, position after)
 {
     if (chunk_at_ms != after.at_ms || chunk_key < after.key)
@@ -124,7 +126,8 @@ int jobq__history_list(jobq_queue *queue, const char *name, const char *after, b
         rc = parse_cursor(after, &start);
     if (rc < 0)
         return rc;
-    reader.before_ms = start.at_ms + 1; /* for FROM_NEWEST this is 0, which means no bound */
+    if (start.at_ms != FROM_NEWEST)
+        reader.before_ms = start.at_ms + 1; /* the bound is exclusive */
     reader.is_short = is_short;
     rc = add_page(queue, &reader, start, SIZE_MAX, &records);
     if (!reader.is_at_end) {

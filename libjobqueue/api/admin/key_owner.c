@@ -46,7 +46,8 @@ static int search_page(void *context, const jobq_batch *page)
             return 1;
         }
     }
-    return --search->pages_left == 0;
+    search->pages_left--;
+    return search->pages_left == 0;
 }
 
 int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out)
@@ -169,15 +170,12 @@ static void explain_would_not_run(jobq_queue *queue, char *message, const failur
     append_clause(message, group, "%s", reason);
 }
 
-/* Sets `owner` to the job that has the unique key of the job `id`, or to "" if that is unknown. */
-static void find_owner(jobq_queue *queue, const char *id, char owner[JOBQ_ID_SIZE])
+/* Also sets `owner` to the id of the job that has the unique key, or to "" if that is unknown. */
+static void explain_conflict(jobq_queue *queue, char *message, const failure_group *group,
+                             char owner[JOBQ_ID_SIZE])
 {
-    if (jobq_queue_key_owner(queue, id, strlen(id), owner) < 0)
+    if (jobq_queue_key_owner(queue, group->first, strlen(group->first), owner) < 0)
         owner[0] = '\0';
-}
-
-static void explain_conflict(char *message, const failure_group *group, const char *owner)
-{
     if (*owner)
         append_clause(message, group, "job \"%s\" skipped: its unique key is in use by job \"%s\"",
                       group->first, owner);
@@ -200,15 +198,13 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
         explain_pending_undos(queue, message, &with_undos);
     if (would_not_run.first)
         explain_would_not_run(queue, message, &would_not_run);
-    if (conflicts.first)
-        find_owner(queue, conflicts.first, owner);
     if (unknown.first)
         explain_not_found(queue, message, &unknown);
     if (expired.first)
         append_clause(message, &expired,
                       "job \"%s\" skipped: its retention (keep_dead) has expired", expired.first);
     if (conflicts.first)
-        explain_conflict(message, &conflicts, owner);
+        explain_conflict(queue, message, &conflicts, owner);
     jobq__error_clear(); /* the lookups above may have failed */
 
     /* The message has all causes, and the first of them decides the error's code. */

@@ -32,7 +32,7 @@ struct jobq_list {
  *
  * A push in an application's own transaction may be "deferred": committed, but not yet stored as a
  * job. Such pushes are applied first, so that the application finds the job that it has just
- * pushed. Callers pass a queue name only for jobs that have already been stored. */
+ * pushed. A caller that names the queue has seen the job stored, and does not need this. */
 static int read_job(jobq__store *store, jobq_slice queue_name, jobq_slice id, jobq_batch *out)
 {
     if (!queue_name.p) {
@@ -157,15 +157,17 @@ static int fill_list(jobq_list *list, jobq_slice next)
 int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out)
 {
     jobq_list *list = jobq__zalloc(sizeof(*list));
+    jobq__page *page = list ? jobq__page_new() : NULL;
 
-    if (list)
-        list->page = jobq__page_new();
-    if (list && list->page) {
-        list->page->batch = *batch;
-        *batch = (jobq_batch){0};
+    if (!page) {
+        jobq__free(list);
+        jobq__batch_free(batch);
+        return jobq__error_nomem();
     }
-    jobq__batch_free(batch);
-    if (!list || !list->page || fill_list(list, next) < 0) {
+    page->batch = *batch;
+    *batch = (jobq_batch){0};
+    list->page = page;
+    if (fill_list(list, next) < 0) {
         jobq_list_free(list);
         return jobq__error_nomem();
     }

@@ -23,12 +23,6 @@
 #include "util/fd.h"
 #include "util/str.h"
 
-enum {
-    MAX_WAIT_MS = 5000, /* for reserved jobs, since the last pass that moved a job */
-    POLL_MS = 100,
-    EMPTY_PASSES = 3 /* in a row; a job that workers keep fetching can escape one */
-};
-
 typedef struct {
     jobq__action_run *run;
     jobq__move_plan plan;
@@ -69,7 +63,7 @@ static void free_pass(move_pass *pass)
 }
 
 /* Moves the collected jobs. `partial_groups` is complete only if the pass has read the jobs of all
- * waiting states (`has_read_all_waiting`). */
+ * waiting states. Otherwise the plan must assume that every group leaves a job behind. */
 static int check_and_move(move_pass *pass, bool has_read_all_waiting)
 {
     jobq__action_run *run = pass->run;
@@ -127,18 +121,21 @@ int jobq__move_ids(jobq__action_run *run)
  *
  * Passes are therefore repeated until EMPTY_PASSES in a row have found nothing to move, or reserved
  * jobs have been awaited for MAX_WAIT_MS. Only the last pass reports the jobs that it skips. */
+enum { EMPTY_PASSES = 3, MAX_WAIT_MS = 5000, POLL_MS = 100 };
 
 /* Where the next call continues if the action's time budget runs out. */
 typedef struct {
     int64_t empty_passes;              /* in a row */
-    int64_t waited_ms;                 /* for reserved jobs */
+    int64_t waited_ms;                 /* for reserved jobs, since a pass last moved a job */
     char queue[JOBQ_SCAN_CURSOR_SIZE]; /* the current source; they are visited in name order */
 } move_progress;
 
 /* Whether this job keeps its group from moving as a whole, because it is in progress or the filter
- * leaves it out. Being left out does not count for a job that was pushed after the action began. */
+ * leaves it out. A job that was pushed after the action began never matches, and is disregarded
+ * while it waits. */
 static bool splits_group(const jobq_record *job, bool matches_filter, int64_t action_began_ms)
 {
+    /* A failed job of an ordered group keeps its turn, and the others wait for its next attempt. */
     const bool group_awaits_its_retry = job->admission == JOBQ_ADMISSION_ORDERED;
 
     if (job->state == JOBQ_RESERVED || group_awaits_its_retry)
@@ -150,10 +147,11 @@ static bool splits_group(const jobq_record *job, bool matches_filter, int64_t ac
 static int filter_and_note_partial_group(void *context, const jobq_info *info)
 {
     move_pass *pass = context;
+    const int64_t action_began_ms = pass->run->selection.until_ms;
     const int matches =
         jobq__selection_matches(&pass->run->selection, info, pass->run->queue->store);
 
-    if (info->group.p && splits_group(info->record, matches != 0, pass->run->selection.until_ms) &&
+    if (info->group.p && splits_group(info->record, matches != 0, action_began_ms) &&
         jobq__id_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
@@ -225,6 +223,7 @@ static bool prepare_next_pass(const move_pass *pass, move_progress *progress, in
  * before the last one. */
 static int move_from_queue(jobq__action_run *run, move_progress *progress, bool *is_unfinished_out)
 {
+    const bool reads_all_waiting = run->selection.states == JOBQ__ANY_WAITING;
     bool repeats;
     int rc;
 
@@ -233,7 +232,7 @@ static int move_from_queue(jobq__action_run *run, move_progress *progress, bool 
         move_pass pass = {.run = run};
 
         rc = collect_matches(&pass, progress->queue);
-        rc = rc < 0 ? rc : check_and_move(&pass, run->selection.states == JOBQ__ANY_WAITING);
+        rc = rc < 0 ? rc : check_and_move(&pass, reads_all_waiting);
         repeats = rc >= 0 && prepare_next_pass(&pass, progress, started_ms);
         if (rc >= 0 && !repeats)
             report_refusals(&pass);
@@ -246,6 +245,7 @@ static int move_from_queue(jobq__action_run *run, move_progress *progress, bool 
     return rc < 0 ? rc : 0;
 }
 
+/* Without a queue in the filter, jobs are taken from all queues except the target. */
 static bool is_source(const jobq__action_run *run, const char *queue)
 {
     const char *selected = run->selection.filter.queue;
@@ -266,7 +266,9 @@ int jobq__move_matches(jobq__action_run *run)
 
     rc = rc < 0 ? rc : jobq_queue_names(run->queue, &queues.names, &queues.count);
     for (size_t i = 0; i < queues.count && rc == 0 && !is_unfinished; i++) {
-        if (strcmp(queues.names[i], progress.queue) < 0 || !is_source(run, queues.names[i]))
+        const bool was_done_by_earlier_call = strcmp(queues.names[i], progress.queue) < 0;
+
+        if (was_done_by_earlier_call || !is_source(run, queues.names[i]))
             continue;
         jobq__format(progress.queue, sizeof(progress.queue), "%s", queues.names[i]);
         /* Each call works on at least one queue, so that it always makes progress. */

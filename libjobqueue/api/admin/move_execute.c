@@ -46,8 +46,8 @@ static bool can_share_batch(const jobq__move_candidate *a, const jobq__move_cand
 }
 
 /* Fills `batch` with the candidates for one store call, starting at the index *next, which it
- * advances. Jobs for which the target has no room are refused; cancelled jobs need none. Returns
- * the size of the batch. */
+ * advances. Jobs for which the target has no room are refused; cancelled jobs do not count
+ * against its capacity. Returns the size of the batch. */
 static size_t fill_batch(move_state *move, size_t *next, jobq__move_candidate *batch[BATCH_SIZE])
 {
     size_t n = 0;
@@ -58,18 +58,21 @@ static size_t fill_batch(move_state *move, size_t *next, jobq__move_candidate *b
 
         if (job->refusal)
             continue;
-        if (fits && (n == 0 || can_share_batch(job, batch[0])))
+        /* A job that does not fit is tried again for the next batch, because the store may refuse
+         * some jobs of this one, which leaves room. */
+        if (n > 0 && (!fits || !can_share_batch(job, batch[0])))
+            break;
+        if (fits)
             batch[n++] = job;
-        else if (n > 0)
-            break; /* the job is considered again when this batch's use of room is known */
         else
             job->refusal = "the target queue is full; raise its capacity, or repeat this later";
     }
     return n;
 }
 
-/* A dry run asks the store until one job has passed, to learn whether the store supports moves.
- * After that it assumes success, except for unique keys, which may be in use in the target. */
+/* A dry run saves store calls by assuming that jobs can move. It asks the store only in two cases:
+ * - A job has a unique key, which may be in use in the target.
+ * - The store has accepted no job yet, so it may not support moves at all (Redis Cluster). */
 static bool dry_run_needs_store(const move_state *move, jobq__move_candidate *const *batch,
                                 size_t n)
 {
@@ -101,7 +104,8 @@ static int move_batch(move_state *move, jobq__move_candidate *const *batch, size
 {
     const int64_t moved_before = move->counts.moved;
     jobq_slice ids[BATCH_SIZE];
-    int64_t fences[BATCH_SIZE], times[BATCH_SIZE];
+    int64_t fences[BATCH_SIZE]; /* delivery counts, which reveal that a job has run meanwhile */
+    int64_t due_times[BATCH_SIZE];
     int results[BATCH_SIZE] = {0}, rc;
     jobq_queue_change change = {.source = jobq__slice_text(batch[0]->queue),
                                 .target = jobq__slice_text(move->run->action->to),
@@ -110,13 +114,13 @@ static int move_batch(move_state *move, jobq__move_candidate *const *batch, size
                                 .count = n,
                                 .ids = ids,
                                 .fences = fences,
-                                .available_at_ms = times,
+                                .available_at_ms = due_times,
                                 .results = results};
 
     for (size_t i = 0; i < n; i++) {
         ids[i] = jobq__slice_text(batch[i]->id);
         fences[i] = batch[i]->fence;
-        times[i] = batch[i]->available_at_ms;
+        due_times[i] = batch[i]->available_at_ms;
     }
 
     if (!change.dry_run || dry_run_needs_store(move, batch, n)) {
@@ -163,6 +167,7 @@ static int read_target_room(move_state *move)
 static int move_candidates(move_state *move)
 {
     const jobq_action *action = move->run->action;
+    /* Only a real move by filter can be continued: its next scan finds just the remaining jobs. */
     const bool may_stop = !action->dry_run && !action->ids;
     const int64_t now_ms = jobq__clock_mono_ms();
     const int64_t earliest_end_ms = now_ms + (now_ms - move->run->started_ms);

@@ -24,7 +24,7 @@
  * it) or put it at the front. The move clears both marks, so A is backdated to 10:00. */
 static int64_t due_time_in_target(const jobq_record *job)
 {
-    const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
+    const bool is_ahead = (job->admission & JOBQ_ADMISSION_ADMITTED) || job->goes_first;
 
     return is_ahead ? job->enqueued_at_ms : job->available_at_ms;
 }
@@ -33,6 +33,8 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
 {
     const jobq_record *job = info->record;
     const bool is_dead = job->state == JOBQ_DEAD;
+    /* info->group is the group that the application has set, and job->group the one that the limits
+     * use, which may be an internal default. A dead job has no place in its group's order. */
     const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
     jobq__move_candidate item = {.id = jobq__arena_copy(&plan->strings, job->id.p, job->id.n),
                                  .queue =
@@ -41,7 +43,7 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
                                  .available_at_ms = due_time_in_target(job),
                                  .sequence = job->sequence,
                                  .fence = job->fence,
-                                 .position = plan->count++,
+                                 .position = plan->count,
                                  .is_dead = is_dead,
                                  .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
                                  .has_unique_key = job->unique.p != NULL,
@@ -50,6 +52,7 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
 
     jobq__buf_add(&plan->memory, &item, sizeof(item));
     plan->jobs = (void *)plan->memory.p;
+    plan->count++;
     if (!item.id || !item.queue || !item.group || plan->memory.failed)
         return jobq__error_nomem();
     return rc;
@@ -92,19 +95,22 @@ static void remove_duplicates(jobq__move_plan *plan)
     plan->count = count;
 }
 
-/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move. */
+/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move.
+ * `partial_groups` names the groups that have further jobs outside the plan. It is NULL if the
+ * caller does not know them, and then no group counts as whole. */
 static int refuse_group_if_unmovable(jobq__store *store, const char *target,
                                      jobq__id_set *partial_groups, jobq__move_candidate *jobs,
                                      size_t count)
 {
-    const jobq_slice group = jobq__slice_text(jobs->group);
+    const jobq_slice group = jobq__slice_text(jobs[0].group);
     bool is_whole = partial_groups && !jobq__id_set_has(partial_groups, group);
     const char *refusal = NULL;
     int rc;
 
     for (size_t i = 0; i < count; i++)
-        is_whole &= !jobs[i].refusal;
-    rc = jobq__move_check_group(store, jobs->queue, target, group, is_whole, &refusal);
+        if (jobs[i].refusal)
+            is_whole = false;
+    rc = jobq__move_check_group(store, jobs[0].queue, target, group, is_whole, &refusal);
     for (size_t i = 0; i < count; i++)
         if (!jobs[i].refusal)
             jobs[i].refusal = refusal;

@@ -66,40 +66,43 @@ static int append_usage(jobq_queue *queue, const char *queue_name, jobq_activity
     return rc;
 }
 
-/* Adds up the entries into one element per queue and job name, sorted by these. The list is one
- * allocation, with the strings after the elements. */
+/* Adds up each "series", the entries with the same queue and job name, into one element. The list
+ * is sorted by queue and name. It is one allocation, with the strings after the elements. */
 int jobq__sum_name_metrics(const jobq_activity_range *range, jobq_name_metrics **list_out,
                            size_t *count_out)
 {
-    size_t count = 0, names = 0, text_size = 1;
-    const jobq_activity **sorted = jobq__activity_by_series(range, &count);
-    jobq_name_metrics *list, *sum = NULL;
+    size_t entry_count = 0, series_count = 0, text_size = 0;
+    /* This array is allocated in the memory of `range`. */
+    const jobq_activity **sorted = jobq__activity_by_series(range, &entry_count);
+    jobq_name_metrics *list;
     char *text;
 
+    if (!sorted)
+        return jobq__error_nomem();
+
     /* Measure the list. Each element needs two strings with their NULs. */
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < entry_count; i++)
         if (jobq__activity_starts_series(sorted, i)) {
-            names++;
+            series_count++;
             text_size += sorted[i]->queue.n + sorted[i]->label.n + 2;
         }
-    list = sorted ? jobq__zalloc(names * sizeof(*list) + text_size) : NULL;
+    list = jobq__zalloc(series_count * sizeof(*list) + text_size);
     if (!list)
         return jobq__error_nomem();
 
-    /* Fill it. `sum` moves to the next element whenever the queue or job name changes. */
-    text = (char *)(list + names);
-    for (size_t i = 0; i < count; i++) {
+    text = (char *)(list + series_count);
+    for (size_t i = 0, used = 0; i < entry_count; i++) {
         const jobq_activity *entry = sorted[i];
 
-        if (!sum || jobq__activity_starts_series(sorted, i)) {
-            sum = sum ? sum + 1 : list;
-            sum->queue = copy_text(&text, entry->queue);
-            sum->name = entry->label.n ? copy_text(&text, entry->label) : NULL;
+        if (jobq__activity_starts_series(sorted, i)) {
+            list[used].queue = copy_text(&text, entry->queue);
+            list[used].name = entry->label.n ? copy_text(&text, entry->label) : NULL;
+            used++;
         }
-        add_entry(sum, entry);
+        add_entry(&list[used - 1], entry);
     }
     *list_out = list;
-    *count_out = names;
+    *count_out = series_count;
     return 0;
 }
 

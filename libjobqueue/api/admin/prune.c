@@ -4,6 +4,9 @@
  *
  * When a job becomes dead, a "failure-hook job" is pushed to run its `failed` callback. Each queue
  * has an internal hook queue for these jobs, where they remain if no worker runs them.
+ *
+ * `queue` is the client's handle for the whole store. jobq__count_if_failed(queue, rc) counts a
+ * failed store call in the handle's statistics, and returns rc unchanged.
  */
 #include "api/admin/prune.h"
 
@@ -19,25 +22,30 @@ enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3
 
 static int delete_hook_job(jobq__store *store, jobq_slice id)
 {
-    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ_ANY_STATE, .ids = &id, .count = 1,
-                                   .results = &(int){0}};
+    int ignored_result = 0;
+    jobq_update_params deletion = {.action = JOBQ_UPDATE_DELETE,
+                                   .states = JOBQ_ANY_STATE,
+                                   .ids = &id,
+                                   .count = 1,
+                                   .results = &ignored_result};
 
     return jobq__store_update_jobs(store, &deletion);
 }
 
 /* Builds the parameters that list the pending failure-hook jobs of a queue. The result points into
  * `buffer`. */
-static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice queue, size_t limit)
+static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice name, size_t limit)
 {
     /* Truncate a name that is too long for `buffer`. */
-    queue.n = queue.n < JOBQ__QUEUE_SIZE ? queue.n : JOBQ__QUEUE_SIZE - 1;
+    if (name.n >= JOBQ__QUEUE_SIZE)
+        name.n = JOBQ__QUEUE_SIZE - 1;
     return (jobq_list_params){
-        .queue = jobq__failure_hook_queue(buffer, queue), .state = JOBQ_READY, .limit = limit};
+        .queue = jobq__failure_hook_queue(buffer, name), .state = JOBQ_READY, .limit = limit};
 }
 
 /* Deletes a few hook jobs that have waited for a day, and ignores errors. An application that
- * reserves jobs by hand has no worker to run its hook jobs, so each of its dead jobs triggers
- * this. */
+ * reserves jobs itself may have no worker, so its hook jobs would pile up. The library therefore
+ * calls this whenever a job that was reserved in that way becomes dead. */
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
 {
     char buffer[JOBQ__QUEUE_SIZE];
@@ -101,7 +109,8 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
     if (name)
         return delete_orphaned_hooks(store, jobq__slice_text(name));
 
-    /* The list includes hook queues, whose names must be mapped back to their ordinary queues. */
+    /* A queue that is now empty may be listed only through its hook queue. Both kinds of name are
+     * mapped to the ordinary one, which delete_orphaned_hooks expects. */
     rc = jobq__store_all_queues(store, &queues);
     for (const jobq_record *listed = queues.first; listed && rc == 0; listed = listed->next)
         rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(listed->queue));
@@ -110,8 +119,7 @@ static int prune_hook_jobs(jobq__store *store, const char *name)
 }
 
 /* Deletes the expired jobs and flows (chains, batches and graphs). It does not requeue the jobs of
- * dead workers, as a worker's maintenance would. jobq__count_if_failed returns its second argument,
- * after counting an error in the queue's statistics. */
+ * crashed workers, as a worker's maintenance would. */
 static int purge_expired(jobq_queue *queue)
 {
     jobq_maintenance maintenance;
@@ -120,7 +128,7 @@ static int purge_expired(jobq_queue *queue)
     do {
         maintenance = (jobq_maintenance){.limit = PAGE_LIMIT};
         rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &maintenance));
-    } while (rc == 0 && maintenance.more && maintenance.handled);
+    } while (rc == 0 && maintenance.more && maintenance.handled > 0);
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 

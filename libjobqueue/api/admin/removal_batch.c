@@ -9,6 +9,10 @@
  * - A step may have started child jobs, which are cancelled too.
  * - A step may have an "undo" that compensates it, such as a refund. The job then bypasses the
  *   batch, and a worker is asked to run the undos.
+ *
+ * A reserved job, which a worker has fetched, is cancelled by storing a "cancel request" for that
+ * worker. A job that cannot be changed right now, for example because a transaction has locked it,
+ * is counted as `held`. The caller (remove.c) then scans again.
  */
 #include "api/admin/removal_batch.h"
 
@@ -31,7 +35,7 @@ struct jobq__removal_batch {
     unsigned deletable_states;
     jobq__removal_counts *counts; /* receives the results */
 
-    /* The jobs for the next store call: */
+    /* The jobs for the next store call. A deletion fills only the first of the three arrays. */
     const char *ids[JOBQ__ACTION_BATCH];
     jobq_cancel_params cancellations[JOBQ__ACTION_BATCH];
     bool was_requested[JOBQ__ACTION_BATCH]; /* the job has this cancel request already */
@@ -124,7 +128,8 @@ static int flush_batch(jobq__removal_batch *batch)
     return jobq__action_add_affected(batch->run, affected);
 }
 
-/* Completes the batch's next entry, and flushes the batch if it is full. */
+/* Adds the job to the batch, and flushes that if it is full. To cancel the job, call
+ * prepare_cancellation first. */
 static int append_id(jobq__removal_batch *batch, const jobq_record *job)
 {
     batch->ids[batch->count] = jobq__arena_copy(&batch->arena, job->id.p, job->id.n);
@@ -139,6 +144,8 @@ static int append_id(jobq__removal_batch *batch, const jobq_record *job)
 
 /* ---- preparing a cancellation ---------------------------------------------------------------- */
 
+/* Whether the job already has the request that this action would store, or a stronger one. A soft
+ * request asks the handler to stop, and a hard one forces it to. */
 bool jobq__has_cancel_request(const jobq__action_run *run, const jobq_record *job)
 {
     return run->action->kind == JOBQ_ACTION_CANCEL && selects_reserved(run) &&
@@ -196,15 +203,18 @@ static int cancel_by_undoing(jobq__removal_batch *batch, const jobq_record *job,
     return jobq__action_add_affected(batch->run, 1);
 }
 
-/* A job that had no attachments at the scan may since have run a step that needs an undo. It is
- * therefore cancelled with `skip_with_attachments`, which would leave it to the next scan. That
- * flag must be the same throughout a store call, so a batch cannot mix jobs with and without
+/* Suppose that the scan sees a job without steps, which then runs a step with an undo before the
+ * batch is sent. Cancelling it would not run that undo. As a guard, jobq__cancel_prepare sets
+ * `skip_with_attachments` for each job without steps. If such a job has gained any, the store
+ * leaves it to the next scan.
+ *
+ * That flag must be the same throughout a store call, so a batch cannot mix jobs with and without
  * attachments. */
 static bool can_join_batch(const jobq__removal_batch *batch, const jobq_record *job)
 {
-    const bool needs_flag = !job->has_attachments;
+    const bool needs_guard = !job->has_attachments;
 
-    return batch->count == 0 || batch->cancellations[0].skip_with_attachments == needs_flag;
+    return batch->count == 0 || batch->cancellations[0].skip_with_attachments == needs_guard;
 }
 
 /* Cancels the job's children, and then the job itself, either through its undos or with the
@@ -212,7 +222,8 @@ static bool can_join_batch(const jobq__removal_batch *batch, const jobq_record *
 static int cancel_job(jobq__removal_batch *batch, const jobq_record *job)
 {
     const bool is_in_flow = job->journaled;
-    /* A job with steps that may run at any moment could gain an undo while the batch fills. */
+    /* The store's guard (see can_join_batch) does not cover a job that already has steps. Unless it
+     * is delayed, it could run and gain an undo while the batch fills. */
     const bool must_flush_now = job->has_attachments && job->state != JOBQ_DELAYED;
     bool has_children, needs_batch;
     int rc = can_join_batch(batch, job) ? 0 : flush_batch(batch);
@@ -257,7 +268,8 @@ int jobq__removal_batch_scan(jobq__removal_batch *batch, unsigned states,
     int rc;
 
     selection.states = states;
-    /* Whole jobs are needed only to find a job's flow, to apply a custom test, or to cancel. */
+    /* Whole jobs are needed only to cancel them, to apply a custom test, or to find the flow of a
+     * "late member", a job that an older flow has enqueued after the action began. */
     selection.needs_only_ids =
         !(selection.includes_late_members || selection.custom_test || will_cancel);
     /* A dry run also counts the history of done jobs, which remove_done.c would delete. */

@@ -43,42 +43,66 @@ static bool may_run_unlisted_jobs(const jobq_worker_info *worker)
     return worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS;
 }
 
-/* Handles a matching job that is reserved. If the action cancels reserved jobs, the job gets a
- * cancel request, once. In all other cases the job is only counted, which decides whether the
- * passes wait for it. */
+static bool selects_reserved(const jobq__removal_pass *pass)
+{
+    return pass->run->selection.states & JOBQ__ONLY_RESERVED;
+}
+
+static bool wants_reserved_deleted(const jobq__removal_pass *pass)
+{
+    return !is_cancel(pass) && selects_reserved(pass);
+}
+
+/* A running job is reported only if the operator has asked for its deletion. Otherwise it either
+ * has its cancel request, or does not match, because the filter is for waiting jobs. */
+static void count_running(jobq__removal_pass *pass, const jobq_record *job)
+{
+    if (wants_reserved_deleted(pass)) {
+        pass->found.running++;
+        copy_id(pass->found.running_id, job);
+    }
+}
+
+/* Puts a reserved job into one of three counts, which tell remove.c what to do:
+ *
+ *   running     Its worker has started it. Do not wait for it.
+ *   may_return  It probably needs nothing more, but its worker could return it to the queue
+ *               unstarted. Wait for that, but do not report the job if the wait times out.
+ *   held        It seems to be only prefetched. Wait for it, and report it after a timeout. */
+static void count_reserved(jobq__removal_pass *pass, const jobq_record *job)
+{
+    const jobq_worker_info *worker = jobq__workers_find(pass->workers, job->reserved_by);
+
+    if (worker && jobq__worker_has_started_job(worker, job->id.p)) {
+        count_running(pass, job);
+    } else if (jobq__has_cancel_request(pass->run, job) ||
+               (!wants_reserved_deleted(pass) && may_run_unlisted_jobs(worker))) {
+        pass->found.may_return++;
+    } else {
+        pass->found.held++;
+        copy_id(pass->found.held_id, job);
+    }
+}
+
+/* If the action cancels reserved jobs, the job gets a cancel request, once. In all other cases it
+ * is only counted. A scan for waiting jobs also gets here, to find the prefetched ones. */
 static int visit_reserved(jobq__removal_pass *pass, const jobq_record *job)
 {
-    const bool selects_reserved = pass->run->selection.states & JOBQ__ONLY_RESERVED;
-    const bool must_delete = !is_cancel(pass) && selects_reserved;
-    const jobq_worker_info *worker;
     int rc;
 
-    if (is_cancel(pass) && selects_reserved && !jobq__has_cancel_request(pass->run, job))
+    if (is_cancel(pass) && selects_reserved(pass) && !jobq__has_cancel_request(pass->run, job))
         return jobq__removal_batch_add(pass->batch, job);
     /* A dry run does not wait. Neither does an action that selects only reserved jobs, because a
      * job that returned to its queue would no longer match. */
     if (pass->run->action->dry_run || pass->run->selection.states == JOBQ__ONLY_RESERVED) {
-        pass->found.running += must_delete;
-        copy_id(pass->found.running_id, job);
+        count_running(pass, job);
         return 0;
     }
 
     rc = load_workers(pass);
     if (rc < 0)
         return rc;
-    worker = jobq__workers_find(pass->workers, job->reserved_by);
-    if (worker && jobq__worker_has_started_job(worker, job->id.p)) {
-        pass->found.running += must_delete;
-        copy_id(pass->found.running_id, job);
-    } else if (jobq__has_cancel_request(pass->run, job) ||
-               (!must_delete && may_run_unlisted_jobs(worker))) {
-        /* Probably nothing is left to do for this job. It is still waited for, because its worker
-         * could return it to the queue unstarted, without having seen a cancel request. */
-        pass->found.may_return++;
-    } else {
-        pass->found.held++;
-        copy_id(pass->found.held_id, job);
-    }
+    count_reserved(pass, job);
     return 0;
 }
 
@@ -128,6 +152,7 @@ static int repeat_wake_up(jobq__removal_pass *pass, const jobq_record *job)
 static int visit_job(void *context, const jobq_info *job)
 {
     jobq__removal_pass *pass = context;
+    /* The handler has so far only been asked to stop, and this action forces it to. */
     const bool escalates_to_hard =
         pass->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT;
 

@@ -29,7 +29,7 @@
 #include "util/str.h"
 
 enum {
-    MAX_WAIT_MS = 5000, /* for jobs that are out of reach, since a pass last changed a job */
+    MAX_WAIT_MS = 5000, /* for prefetched or locked jobs, since a pass last changed a job */
     POLL_MS = 100,
     MAX_PASSES = 1000, /* reached only if someone keeps retrying the cancelled jobs */
     /* A job that keeps moving can escape several passes. While there are workers, passes that find
@@ -37,7 +37,7 @@ enum {
     MAX_EMPTY_PASSES = 8,
     MAX_EMPTY_PASSES_MS = 1000
 };
-enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
+enum { UNFINISHED_STATES = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
 enum { PHASE_MAIN, PHASE_RECHECK, PHASE_DONE_JOBS, PHASE_SUMMARIES };
 
 typedef struct {
@@ -45,12 +45,16 @@ typedef struct {
     int64_t measured_at_ms; /* when waited_ms and empty_ms were last updated (monotonic) */
 
     /* The progress, which is saved between calls: */
-    int64_t phase, passes;
-    int64_t empty_passes, empty_ms; /* the latest passes that found nothing, and their duration */
-    int64_t waited_ms;              /* for jobs that are out of reach */
-    jobq__removal_pass pass;        /* the current one; only its counts are saved */
+    int64_t phase;                           /* PHASE_* */
     char scan_cursor[JOBQ_SCAN_CURSOR_SIZE]; /* within the current scan, or "" */
     int64_t summaries_before_ms;             /* where PHASE_SUMMARIES continues */
+
+    /* The passes of the first two phases, also saved: */
+    jobq__removal_pass pass; /* the current one; only its counts are saved */
+    int64_t passes;          /* the number of completed ones */
+    int64_t empty_passes;    /* how many in a row have found nothing */
+    int64_t empty_ms;        /* the time since a pass last found a job */
+    int64_t waited_ms;       /* the time since a pass last changed a job */
 } removal_state;
 
 /* ---- reporting skipped jobs ------------------------------------------------------------------ */
@@ -79,12 +83,11 @@ static void report_jobs_with_undos(removal_state *removal)
 {
     report_with_example(removal, removal->pass.found.with_undos, removal->pass.found.with_undos_id,
                         JOBQ__PENDING_UNDOS_TEXT);
-    removal->pass.found.with_undos = 0;
+    removal->pass.found.with_undos = 0; /* or a call that continues would report them again */
 }
 
-static void report_undeletable(removal_state *removal)
+static void report_running_jobs(removal_state *removal)
 {
-    report_jobs_with_undos(removal);
     report_with_example(
         removal, removal->pass.found.running, removal->pass.found.running_id,
         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
@@ -129,10 +132,12 @@ static bool wait_for_held_jobs(removal_state *removal)
     return true;
 }
 
-/* Counts the pass that has ended, and decides whether another must follow. The first pass is always
- * repeated at once, and so is one that has changed jobs. If a pass has only found jobs that a
- * worker has prefetched or a transaction has locked (`held`, `may_return`), the next follows after
- * a sleep. */
+/* Counts the pass that has ended, and decides whether another must follow:
+ *
+ * - After the first pass, or one that has changed jobs: at once.
+ * - If it has only found jobs that a worker has prefetched or a transaction has locked (`held`,
+ *   `may_return`): after a sleep, until MAX_WAIT_MS have passed.
+ * - If it has found nothing: a few more times, provided that there are workers. */
 static int finish_pass(removal_state *removal, bool *repeat_out)
 {
     const jobq__removal_counts *found = &removal->pass.found;
@@ -171,7 +176,7 @@ static int run_passes(removal_state *removal)
     /* A prefetched job is still waiting to run, but the store lists it as reserved. */
     if (states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         states |= JOBQ__ONLY_RESERVED;
-    if (!(states & UNFINISHED)) { /* dead jobs do not move, so one pass is enough */
+    if (!(states & UNFINISHED_STATES)) { /* dead jobs do not move, so one pass is enough */
         rc = run_pass(removal, states);
         report_jobs_with_undos(removal);
         return rc;
@@ -191,11 +196,13 @@ static int run_passes(removal_state *removal)
             return JOBQ__REMOVAL_OUT_OF_TIME;
     }
 
-    report_undeletable(removal);
+    report_jobs_with_undos(removal);
+    report_running_jobs(removal);
     report_with_example(
         removal, removal->pass.found.held, removal->pass.found.held_id,
         "jobs are reserved by a worker that has not reported their start, or locked by a "
         "transaction; if the worker has died, repeat this when another one has rescued them");
+    /* If even the last pass has changed jobs, MAX_PASSES has ended the loop. */
     report_skipped(removal, removal->pass.found.changed,
                    "jobs keep returning; stop whatever retries them, and repeat this");
     return rc;
@@ -204,8 +211,8 @@ static int run_passes(removal_state *removal)
 /* ---- the action ------------------------------------------------------------------------------ */
 
 /* Whether the action also applies to members of chains and graphs that are not enqueued yet. The
- * action must select all waiting states. A deletion must also test the jobs, for example by name,
- * because `clear` without a filter only empties queues. */
+ * action must select all waiting states. A deletion must also have a condition such as --name or
+ * --tag, because a plain `jobqueue clear` promises only to empty queues. */
 static bool concerns_future_members(const removal_state *removal)
 {
     const jobq__selection *selection = &removal->run->selection;
@@ -217,7 +224,7 @@ static bool concerns_future_members(const removal_state *removal)
 
 /* Reports the matching members that are not enqueued yet as skipped. If nothing was skipped but a
  * chain or graph is running, this begins PHASE_RECHECK. */
-static int end_first_phase(removal_state *removal)
+static int check_future_members(removal_state *removal)
 {
     bool has_flows;
     const int rc = jobq__skip_future_members(removal->run, &has_flows);
@@ -230,6 +237,7 @@ static int end_first_phase(removal_state *removal)
     return rc;
 }
 
+/* Runs phases 3 and 4, or only phase 4 if an earlier call has reached it. */
 static int delete_done_jobs(removal_state *removal)
 {
     jobq__id_set deleted = {0};
@@ -247,6 +255,19 @@ static int delete_done_jobs(removal_state *removal)
     return rc;
 }
 
+/* A dry run changes nothing, so a single pass counts all jobs. If that is interrupted, the number
+ * of running jobs is saved in the cursor, and is reported by the call that completes the pass. */
+static int continue_dry_run(removal_state *removal)
+{
+    const int rc = jobq__removal_pass_run(&removal->pass, removal->run->selection.states,
+                                          removal->scan_cursor);
+
+    report_jobs_with_undos(removal);
+    if (rc == 0)
+        report_running_jobs(removal);
+    return rc;
+}
+
 /* Runs the remaining phases, or a single pass for a dry run. Like each phase, it returns 0 when it
  * is complete, JOBQ__REMOVAL_OUT_OF_TIME or an error code. */
 static int continue_removal(removal_state *removal)
@@ -254,25 +275,19 @@ static int continue_removal(removal_state *removal)
     const unsigned states = removal->run->selection.states;
     int rc = 0;
 
-    if (removal->run->action->dry_run) {
-        rc = jobq__removal_pass_run(&removal->pass, states, removal->scan_cursor);
-        if (rc == 0)
-            report_undeletable(removal);
-        else
-            report_jobs_with_undos(removal);
-        return rc;
-    }
+    if (removal->run->action->dry_run)
+        return continue_dry_run(removal);
 
     /* Let a member match even if its flow enqueues it after the action has begun. */
     removal->run->selection.includes_late_members = concerns_future_members(removal);
     if (removal->phase == PHASE_MAIN) {
         rc = run_passes(removal);
         if (rc == 0 && concerns_future_members(removal))
-            rc = end_first_phase(removal);
+            rc = check_future_members(removal);
     }
     if (rc == 0 && removal->phase == PHASE_RECHECK)
         rc = run_passes(removal);
-    return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(removal) : rc;
+    return rc == 0 && (states & JOBQ__ONLY_DONE) ? delete_done_jobs(removal) : rc;
 }
 
 /* Restores the previous call's progress, continues, and saves the progress if work remains. */

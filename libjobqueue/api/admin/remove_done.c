@@ -18,7 +18,7 @@ enum { MAX_DELETED_IDS = 100000 }; /* bounds the memory */
 
 typedef struct {
     jobq__action_run *run;      /* the request, its filter and its results */
-    jobq__id_set *deleted;      /* the jobs whose summaries remain */
+    jobq__id_set *deleted;      /* the ids of deleted jobs whose summaries remain */
     jobq__removal_batch *batch; /* deletes the stored jobs */
 } done_removal;
 
@@ -43,7 +43,10 @@ static int select_and_count_matches(void *context, const jobq__ended_attempt *su
 }
 
 /* Deletes the summaries for which `selects` returns 1, and empties the set of ids. That set cannot
- * be saved for a later call, so the time budget applies only if it is empty. */
+ * be saved for a later call, so the time budget applies only if it is empty.
+ *
+ * The history is read newest first, from the time *before_ms, or from the newest if that is 0.
+ * Afterwards *before_ms is the time at which to continue, or 0 if nothing is left. */
 static int delete_summaries(done_removal *removal, jobq__summary_selector selects,
                             int64_t *before_ms)
 {
@@ -84,11 +87,14 @@ static int visit_done_job(void *context, const jobq_info *job)
     return rc;
 }
 
+/* The first stage: deletes the stored jobs, and collects their ids in `deleted`. */
 int jobq__remove_done_jobs(jobq__action_run *run, jobq__id_set *deleted,
                            char cursor[JOBQ_SCAN_CURSOR_SIZE])
 {
     jobq__removal_counts ignored = {0};
-    done_removal removal = {run, deleted, jobq__removal_batch_new(run, JOBQ__ONLY_DONE, &ignored)};
+    done_removal removal = {.run = run,
+                            .deleted = deleted,
+                            .batch = jobq__removal_batch_new(run, JOBQ__ONLY_DONE, &ignored)};
     int rc;
 
     if (!removal.batch)
@@ -102,6 +108,7 @@ int jobq__remove_done_jobs(jobq__action_run *run, jobq__id_set *deleted,
     return rc < 0 ? rc : JOBQ__REMOVAL_OUT_OF_TIME;
 }
 
+/* The second stage: deletes the summaries of those jobs, and all others that match. */
 int jobq__remove_summaries(jobq__action_run *run, jobq__id_set *deleted, int64_t *before_ms)
 {
     done_removal removal = {.run = run, .deleted = deleted};

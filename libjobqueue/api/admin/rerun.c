@@ -137,7 +137,8 @@ static int check_rerun(const jobq_info *job)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "it belongs to a flow or a parent job, which a copy cannot join; %s",
                                remedy);
-    /* An adapter sets this context entry if its framework keeps state of its own for the job. */
+    /* This entry names a framework that keeps state of its own for the job, such as a Laravel lock,
+     * and would have to help to erase it. */
     if (jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its framework ties it to a chain, batch, chord, callback or unique "
@@ -172,7 +173,8 @@ static int set_rerun_of(job_draft *draft, jobq_slice id)
 }
 
 /* Adjusts the deadlines that have passed. `expires` is dropped. `retry_until` starts again with its
- * original length, because without it a job with unlimited tries would never give up. */
+ * original length, because without it a job with unlimited tries would never give up.
+ * A relative deadline counts from the push, so it starts again by itself. */
 static int renew_tries_and_deadlines(jobq_queue *queue, const jobq_record *old,
                                      jobq__header *header)
 {
@@ -210,7 +212,8 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
     jobq__id_new_job(id);
     jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET); /* part of an id identifies its queue */
     item.id = jobq__slice_text(id);
-    /* Pushes from applications' committed transactions came first, so let them take the key. */
+    /* A push in an application's transaction may be committed but not yet stored as a job
+     * ("deferred"). It came first, so let it take the unique key. */
     if (rc == 0 && item.unique.p)
         rc = jobq__deferred_apply(queue->store, item.queue);
     rc = rc < 0 ? rc : jobq__store_push(queue->store, &item, 1);
@@ -256,7 +259,7 @@ int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
 }
 
 /* Refuses to edit a job unless it is dead, or delayed and safe to change in place. */
-static int check_state(const jobq_record *job, unsigned flags)
+static int check_editable_state(const jobq_record *job, unsigned flags)
 {
     if (job->state == JOBQ_DEAD)
         return 0;
@@ -268,11 +271,12 @@ static int check_state(const jobq_record *job, unsigned flags)
     /* The store notices if the job has run since it was read, but not if a push has replaced it. */
     if (job->unique.p)
         return refuse("a push with its unique key could replace it meanwhile; cancel it first");
-    /* If a limit or pause applies to only some jobs of a group, such as those with a certain
-     * argument, their stored group has a suffix after this separator. An edit could make that
-     * suffix wrong, and only the retry of a dead job removes it. */
+    /* Suppose that the jobs with the argument region=eu are paused. They are marked by a suffix of
+     * their stored group, after this separator. A job that was edited to region=us would keep that
+     * mark, because only the retry of a dead job removes it. */
     if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
         return refuse("a limit or pause has selected it as it is; cancel it first");
+    /* --fresh, which discards the stored steps, is only possible in the retry of a dead job. */
     return flags & JOBQ_RETRY_FRESH ? refuse("fresh needs a dead job; cancel it first") : 0;
 }
 
@@ -282,7 +286,7 @@ static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags
 {
     jobq_batch batch = {0};
     jobq__stored_step step;
-    jobq__undos undos;
+    jobq__undos undos; /* its `items` include the job's stored steps */
     int rc = jobq__undos_read(queue->store, job, &batch, &undos);
 
     if (rc == 0 && undos.pending > 0)
@@ -314,13 +318,13 @@ static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *
 int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
                             unsigned flags)
 {
-    jobq_payload_edit encoded = {0};
+    jobq_payload_edit encoded = {0}; /* stays empty, for a plain retry, if nothing has changed */
     jobq__buf history = {0};
     job_draft draft = {0};
     int rc = check_payload(job);
 
     rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
-    rc = rc < 0 ? rc : check_state(job->record, flags);
+    rc = rc < 0 ? rc : check_editable_state(job->record, flags);
     if (rc == 0 && draft.changed_names.n > 0) {
         rc = check_steps(queue, job->record, flags);
         if (rc == 0)

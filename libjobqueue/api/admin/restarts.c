@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restarts only the workers of one queue or with one name.
+ * Lets "jobqueue restart" restart only the workers that serve one queue or have one worker name.
  *
  * The store has a "control version", a counter of pause, resume, restart and cancel requests that
  * workers watch. A request is stored as the key "QUEUE,NAME", in which an empty part matches any
@@ -105,6 +105,23 @@ int jobq__restart_check_match(const jobq_workers *workers, jobq_slice queue, job
                            has_name, serves_queue);
 }
 
+static int64_t read_highest_version(jobq__txn *txn, const jobq_slice *keys, size_t count)
+{
+    int64_t highest = 0;
+
+    for (size_t i = 0; i < count; i++)
+        jobq__txn_prefetch(txn, keys[i]); /* so that they are read together */
+    for (size_t i = 0; i < count; i++) {
+        const int64_t version = read_version(txn, keys[i]);
+
+        if (version > highest)
+            highest = version;
+    }
+    return highest;
+}
+
+/* Called by a worker with its own queues and name. Returns the version of the latest request that
+ * selects it, 0 if there is none, or an error code. */
 int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_t count,
                              jobq_slice name)
 {
@@ -114,6 +131,7 @@ int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_
     int64_t latest = 0;
     jobq_slice *keys;
     jobq__txn txn;
+    int rc;
 
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     keys = jobq__txn_alloc(&txn, key_count * sizeof(*keys));
@@ -125,15 +143,9 @@ int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_
             keys[n++] = make_key(&txn, queues[i], any);
         }
         keys[n] = make_key(&txn, any, name);
+        latest = read_highest_version(&txn, keys, key_count);
     }
-    for (size_t i = 0; keys && i < key_count; i++)
-        jobq__txn_prefetch(&txn, keys[i]);
-    for (size_t i = 0; keys && i < key_count; i++) {
-        const int64_t version = read_version(&txn, keys[i]);
-
-        latest = version > latest ? version : latest;
-    }
-    latest = txn.error ? txn.error : latest;
+    rc = txn.error;
     jobq__txn_free(&txn);
-    return latest;
+    return rc ? rc : latest;
 }

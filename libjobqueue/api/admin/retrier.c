@@ -7,6 +7,11 @@
  * The "action" (jobq_action) is the operator's request. It also receives the report: how many jobs
  * were retried (`affected`), how many were skipped, and why.
  *
+ * The check marks two rare kinds of job, which cannot simply join a store call:
+ *
+ * - `required_ancestor`: another job's retry must succeed first (refuse_if_ancestor_is_dead).
+ * - `keeps_undos`: --fresh must delete only part of the job's saved state (retry_keeping_undos).
+ *
  * Each job is changed atomically, so an interrupted retry can safely be repeated.
  */
 #include "api/admin/retrier.h"
@@ -18,19 +23,20 @@
 
 int jobq__retrier_check(jobq__retrier *retrier, const jobq_info *job, jobq__retry_item *out)
 {
+    jobq__retry_checker *checker = &retrier->checker;
+    const int rc = jobq__retry_check(checker, job);
+
     *out = jobq__retry_item_of(job->record);
-    out->result = jobq__retry_check(&retrier->checker, job);
-    if (out->result == JOBQ_EINVAL) { /* a refusal, not a failure of the check */
+    out->result = rc;
+    if (rc == JOBQ_EINVAL) { /* a refusal, not a failure of the check */
         jobq__action_explain_skip(retrier->run, jobq_error_message(jobq_error_last()));
         return 0;
     }
-    out->keeps_undos = retrier->checker.keeps_undos;
-    /* See refuse_if_ancestor_is_dead. A dry run leaves every ancestor dead, so it omits that
-     * test. */
-    if (*retrier->checker.ancestor_with_unique_key &&
-        !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
-        out->required_ancestor = retrier->checker.ancestor_with_unique_key;
-    return out->result;
+    out->keeps_undos = checker->keeps_undos;
+    /* A dry run leaves every ancestor dead, so it must not require one to have been retried. */
+    if (*checker->ancestor_with_unique_key && !(checker->flags & JOBQ_RETRY_DRY_RUN))
+        out->required_ancestor = checker->ancestor_with_unique_key;
+    return rc;
 }
 
 int jobq__retrier_check_and_append(jobq__retrier *retrier, jobq__retry_list *list,
@@ -43,25 +49,32 @@ int jobq__retrier_check_and_append(jobq__retrier *retrier, jobq__retry_list *lis
     return rc < 0 ? rc : jobq__retry_list_append(list, item);
 }
 
+static const char *describe_store_refusal(int result)
+{
+    switch (result) {
+    case JOBQ_ELIMIT:
+        return "its retention (keep_dead) has expired; push a new job instead";
+    case JOBQ_EEXISTS:
+        return "another job has its unique key; repeat this when that job has ended";
+    default: /* JOBQ_EINVAL, for a delayed job */
+        return "a step has suspended it; `jobqueue show ID` tells what it waits for";
+    }
+}
+
 /* Adds the reason for job->result to the action's report, and counts the conflicts of unique
  * keys. */
 static void report_store_refusal(jobq__retrier *retrier, const jobq__retry_item *job)
 {
-    const char *reason = "a step has suspended it; `jobqueue show ID` tells what it waits for";
     const bool is_dead = job->state == JOBQ_DEAD;
     char message[JOBQ_SKIP_REASON_SIZE];
 
-    if (job->result == JOBQ_ELIMIT)
-        reason = "its retention (keep_dead) has expired; push a new job instead";
-    if (job->result == JOBQ_EEXISTS)
-        reason = "another job has its unique key; repeat this when that job has ended";
     if (job->result == JOBQ_EEXISTS && is_dead) {
         if (retrier->conflicts == 0)
             jobq__format(retrier->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
         retrier->conflicts++;
     }
     jobq__format(message, sizeof(message), "cannot %s job \"%s\"%s: %s", is_dead ? "retry" : "run",
-                 job->id, is_dead ? "" : " now", reason);
+                 job->id, is_dead ? "" : " now", describe_store_refusal(job->result));
     jobq__action_explain_skip(retrier->run, message);
 }
 
@@ -121,7 +134,7 @@ static int retry_keeping_undos(jobq__store *store, jobq_update_params update)
     rc = jobq__store_update_jobs(store, &dry_run);
     if (rc < 0 || update.results[0] < 0)
         return rc;
-    rc = jobq__steps_discard(store, update.ids[0].p, NULL, /* dry_run */ false);
+    rc = jobq__steps_discard(store, update.ids[0].p, /* all steps */ NULL, /* dry_run */ false);
     if (rc < 0)
         return rc;
     update.fresh = false;
@@ -149,6 +162,7 @@ static int record_results(jobq__retrier *retrier, jobq__retry_item *jobs, size_t
     return jobq__action_add_affected(retrier->run, affected);
 }
 
+/* Makes one store call for the first few jobs. Returns their number, or an error code. */
 int jobq__retrier_send_batch(jobq__retrier *retrier, jobq__retry_item *jobs, size_t count)
 {
     jobq_queue *queue = retrier->run->queue;

@@ -47,11 +47,12 @@ static int compare_ids_then_positions(const void *left, const void *right)
     const retry_target *a = left, *b = right;
     const int order = compare_ids(a, b);
 
+    /* The results are in the caller's order, so their addresses give the positions. */
     return order ? order : (a->result > b->result) - (a->result < b->result);
 }
 
-/* Whether the job's id is among the given ones. The checker asks this about a child job's
- * parent. */
+/* Whether the job's id is among the given ones. A job that another has started is retried only
+ * if that parent will wait for it, so the checker asks whether a dead parent is retried too. */
 static bool is_among_targets(const void *context, const jobq_info *job)
 {
     const id_retry *call = context;
@@ -74,6 +75,7 @@ static int add_by_id(id_retry *call, jobq__retry_list *list, jobq_slice id, unsi
 
     *result_out = JOBQ_ENOTFOUND;
     if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state)) {
+        /* The checker needs a decoded job, which a list of this one record provides. */
         rc = jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), &found);
         if (rc == 0)
             rc = jobq__retrier_check_and_append(&call->retrier, list, jobq_list_get(found, 0),
@@ -110,7 +112,8 @@ static int retry_members(void *context, jobq_update_params *page)
 /* Handles the id of a flow (a chain, batch or graph), which stands for all its dead jobs. */
 static int retry_flow(id_retry *call, const retry_target *target)
 {
-    const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
+    const jobq_update_params update = {.action = JOBQ_UPDATE_RETRY,
+                                       .states = call->states,
                                        .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
     flow_retry flow = {.call = call};
     const int64_t affected = jobq__flow_update(
@@ -156,13 +159,15 @@ static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, un
     const size_t n = action->id_count;
     jobq__action_run run = {.queue = queue, .action = action};
     jobq__arena arena = {0};
-    id_retry call = {
-        .retrier = {.run = &run, .checker = {queue, flags, is_among_targets, .context = &call}},
-        .states = states,
-        .targets = jobq__arena_alloc(&arena, (n + 1) * sizeof(retry_target)),
-        .count = n};
-    int *results =
-        action->results ? action->results : jobq__arena_alloc(&arena, (n + 1) * sizeof(int));
+    id_retry call = {.retrier = {.run = &run,
+                                 .checker = {.queue = queue,
+                                             .flags = flags,
+                                             .is_selected = is_among_targets,
+                                             .context = &call}},
+                     .states = states,
+                     .targets = jobq__arena_alloc(&arena, n * sizeof(retry_target)),
+                     .count = n};
+    int *results = action->results ? action->results : jobq__arena_alloc(&arena, n * sizeof(int));
     int rc = call.targets && results ? 0 : jobq__error_nomem();
 
     for (size_t i = 0; i < n && rc == 0; i++)
@@ -213,10 +218,11 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
 {
     jobq_action action = {0};
     jobq__action_run run = {.queue = queue, .action = &action};
-    jobq__retrier retrier = {.run = &run,
-                             .checker = {queue, flags, .is_selected = is_never_selected},
-                             .edit = edit,
-                             .fence = &job->record->fence};
+    jobq__retrier retrier = {
+        .run = &run,
+        .checker = {.queue = queue, .flags = flags, .is_selected = is_never_selected},
+        .edit = edit,
+        .fence = &job->record->fence};
     jobq__retry_item item;
     int rc = jobq__retrier_check(&retrier, job, &item);
 
@@ -238,7 +244,8 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
     jobq_action action = {.ids = &id, .id_count = 1};
 
     retry_ids(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
-    if (!*action.skip_reason) /* a job with undos may refuse only a fresh retry */
+    /* The failed retry may have used --fresh, which has further reasons to refuse a job. */
+    if (!*action.skip_reason)
         retry_ids(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
     if (*action.skip_reason)
         memcpy(out, action.skip_reason, JOBQ_SKIP_REASON_SIZE);

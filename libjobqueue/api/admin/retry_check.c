@@ -49,6 +49,7 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
     }
 
     jobq__policy_apply_header(&policy, header, is_dead ? checker->now_ms : job->deadline_base_ms);
+    /* This is the worker's own test. Of its reasons to refuse a job, only deadlines matter here. */
     jobq__retry_may_start(&policy, &counters, checker->now_ms, &reason);
     if (reason != JOBQ__REASON_EXPIRED && reason != JOBQ__REASON_DEADLINE_PASSED)
         return 0;
@@ -62,6 +63,16 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
 
 /* ---- child jobs and flows -------------------------------------------------------------------- */
 
+/* A child job passes check_parent in three cases:
+ *
+ * 1. Its parent is waiting for it now.
+ * 2. Its parent is dead, but this command retries it too. The parent must then pass all checks
+ *    itself, so the check recurses.
+ * 3. Its parent has been retried by an earlier command, and has not got back to the wait yet.
+ *
+ * In cases 2 and 3, the parent's stored steps must not be past that wait. `children` is the flow
+ * that holds the child and its siblings. */
+
 /* Returns 1 if this command also retries the dead parent and keeps its steps, 0 if not, or an error
  * code. A parent that has lost its steps no longer knows its children. */
 static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info *parent)
@@ -69,7 +80,7 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     const jobq_record *record = parent->record;
     int rc;
 
-    if (checker->flags & JOBQ_RETRY_FRESH || !checker->is_selected(checker->context, parent))
+    if ((checker->flags & JOBQ_RETRY_FRESH) || !checker->is_selected(checker->context, parent))
         return 0;
     if (checker->depth >= MAX_ANCESTORS)
         return 1;
@@ -88,7 +99,7 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     return rc < 0 ? rc : 1;
 }
 
-/* Deadlines count from the push, until a manual retry restarts them. */
+/* deadline_base_ms, from which deadlines count, is the push time until a manual retry resets it. */
 static bool was_retried_manually(const jobq_record *job)
 {
     return job->deadline_base_ms != job->enqueued_at_ms;
@@ -186,7 +197,8 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
 
 /* ---- all checks together --------------------------------------------------------------------- */
 
-/* Checks the job's deadlines, its flow, and the batch that a framework may keep for it. */
+/* Checks the job's deadlines, its flow, and whether its framework's own batch, such as a Laravel
+ * batch, was cancelled. */
 static int check_start(jobq__retry_checker *checker, const jobq_info *job)
 {
     const jobq_record *record = job->record;
@@ -198,7 +210,7 @@ static int check_start(jobq__retry_checker *checker, const jobq_info *job)
         rc = check_deadlines(checker, record, &header);
         rc = rc < 0 ? rc : check_flow(checker, record, &header.flow);
         rc = rc < 0 ? rc : jobq__cancelled_batch_check(checker->queue->store, &checker->cache, job);
-    } else { /* a worker of a later version may be able to read the header */
+    } else { /* accept the job, because a worker of a later version may understand its header */
         rc = rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
     }
     jobq__arena_free(&arena);
@@ -235,7 +247,8 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
      * undos can also forbid discarding the steps, which a dry run reveals. */
     checker->keeps_undos = is_fresh && undos.has_used_undos;
     if (rc == 0 && checker->keeps_undos)
-        rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);
+        rc =
+            jobq__steps_discard(store, job->record->id.p, /* all steps */ NULL, /* dry_run */ true);
     jobq__batch_free(&batch);
     /* If the job has been deleted meanwhile, the retry itself will find that out. */
     return rc == JOBQ_ENOTFOUND ? 0 : rc;

@@ -34,6 +34,9 @@ enum {
     PHASE_GROUPS                   /* retrying the jobs with a group */
 };
 
+/* The results of a phase, besides error codes. */
+enum { FINISHED = 0, NEEDS_ANOTHER_CALL = 1 };
+
 typedef struct {
     jobq__retrier retrier;
     jobq__retry_list grouped, ungrouped;
@@ -65,22 +68,35 @@ static bool filter_selects_parent(const void *context, const jobq_info *job)
     return jobq__selection_matches(selection, job, run->queue->store) > 0;
 }
 
+/* Whether the job must wait for the end of the scan, to be retried in push order.
+ *
+ * Besides a job with a group, that applies to a child job (one that another job has started) which
+ * may be retried only after its ancestor. PHASE_GROUPS does not collect such a child again unless
+ * it has a group. After a scan of several calls, it is left to its parent, which retries it. */
+static bool needs_push_order(const jobq_action *action, const jobq_info *job,
+                             const jobq__retry_item *item)
+{
+    if (item->required_ancestor)
+        return true;
+    /* A dry run only counts the jobs, so their order does not matter. */
+    return jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run;
+}
+
 /* Handles a job of the first scan. Jobs with a group are only collected. The others are retried
  * whenever enough of them have accumulated. */
 static int collect_or_retry(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
     const jobq_action *action = call->retrier.run->action;
+    /* Collecting many jobs keeps more of them in push order. A dry run has no use for that, and a
+     * call with a time budget could not send them all in time. */
     const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
     jobq__retry_item item;
     int rc = jobq__retrier_check(&call->retrier, job, &item);
 
     if (rc < 0)
         return rc;
-    /* A child job that must follow its ancestor joins the grouped jobs, which are retried last. If
-     * the scan takes several calls, this command does not retry such a child. The retried parent
-     * does so when it runs. */
-    if (item.required_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
+    if (needs_push_order(action, job, &item))
         return jobq__retry_list_append(&call->grouped, item);
     rc = jobq__retry_list_append(&call->ungrouped, item);
     if (rc == 0 && call->ungrouped.count == limit)
@@ -92,7 +108,8 @@ static int collect_or_retry(void *context, const jobq_info *job)
 static int add_remaining_grouped(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
-    const jobq__retry_item last = {call->last_enqueued_at_ms, call->last_sequence,
+    const jobq__retry_item last = {.enqueued_at_ms = call->last_enqueued_at_ms,
+                                   .sequence = call->last_sequence,
                                    .id = call->last_id};
     const jobq__retry_item item = jobq__retry_item_of(job->record);
 
@@ -101,7 +118,7 @@ static int add_remaining_grouped(void *context, const jobq_info *job)
     return jobq__retrier_check_and_append(&call->retrier, &call->grouped, job, NULL);
 }
 
-/* Retries the grouped jobs in push order. Returns 1 if jobs remain, 0 or an error code.
+/* Retries the grouped jobs in push order.
  *
  * Reading the jobs may have used up the time budget, and the next call must read them all again. To
  * make progress, a call that has read for 3 seconds also retries for at least 3 seconds. */
@@ -124,12 +141,11 @@ static int retry_grouped(filter_retry *call)
         call->last_sequence = jobs[done - 1].sequence;
         jobq__format(call->last_id, sizeof(call->last_id), "%s", jobs[done - 1].id);
         if (jobq__action_is_out_of_time(run) && jobq__clock_mono_ms() >= earliest_end_ms)
-            return done < call->grouped.count;
+            return done < call->grouped.count ? NEEDS_ANOTHER_CALL : FINISHED;
     }
-    return 0;
+    return FINISHED;
 }
 
-/* The next two functions return 0 at the end, 1 if another call must follow, or an error code. */
 static int continue_groups(filter_retry *call)
 {
     jobq__action_run *run = call->retrier.run;
@@ -162,13 +178,14 @@ static int continue_first_scan(filter_retry *call)
         call->phase = PHASE_SCANNING_GROUPS_PENDING;
     if (is_scan_complete && call->phase == PHASE_SCANNING_GROUPS_PENDING) {
         call->phase = PHASE_GROUPS;
-        return 1;
+        return NEEDS_ANOTHER_CALL;
     }
-    return is_scan_complete ? 0 : 1;
+    return is_scan_complete ? FINISHED : NEEDS_ANOTHER_CALL;
 }
 
 /* Restores the position at which the previous call stopped, continues, and saves the new position
- * if work remains. A position has three numbers and the string that its phase needs. */
+ * if work remains. A position has three numbers and one string: last_id in PHASE_GROUPS, and
+ * scan_cursor before it. */
 static int continue_retry(filter_retry *call)
 {
     jobq__action_run *run = call->retrier.run;
@@ -185,7 +202,7 @@ static int continue_retry(filter_retry *call)
         memcpy(call->scan_cursor, string, sizeof(string));
         rc = continue_first_scan(call);
     }
-    if (rc <= 0)
+    if (rc != NEEDS_ANOTHER_CALL)
         return rc;
     jobq__action_save_cursor(run, numbers, JOBQ_ARRAY_LENGTH(numbers),
                              call->phase == PHASE_GROUPS ? call->last_id : call->scan_cursor);
@@ -195,11 +212,14 @@ static int continue_retry(filter_retry *call)
 int jobq__retry_matches(jobq__action_run *run)
 {
     filter_retry call = {.retrier = {.run = run,
-                                     .checker = {run->queue, jobq__retry_flags(run->action),
-                                                 filter_selects_parent, .context = run}}};
+                                     .checker = {.queue = run->queue,
+                                                 .flags = jobq__retry_flags(run->action),
+                                                 .is_selected = filter_selects_parent,
+                                                 .context = run}}};
     const int rc = continue_retry(&call);
 
-    /* `conflict_id` is reported only if unique keys were the only cause of skipping. */
+    /* `conflict_id` names a job whose unique key was taken. It is reported only if no job was
+     * skipped for another reason. */
     if (call.retrier.conflicts < run->action->skipped)
         run->action->conflict_id[0] = '\0';
     jobq__retry_list_clear(&call.grouped);

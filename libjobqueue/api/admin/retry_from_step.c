@@ -63,14 +63,15 @@ static int find_step(const jobq_attachments *stored, const char *title, jobq__st
 static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
                         jobq_batch *memory)
 {
-    jobq_attachments request = {
-        .queue = job->queue, .id = job->id, .writes = writes.items, .out = memory};
+    jobq_attachments request = {.queue = job->queue, .id = job->id, .out = memory};
     int rc = 0;
 
-    for (size_t n = writes.count; rc == 0 && n > 0; n -= request.write_count) {
-        request.write_count = n < JOBQ_ATTACHMENT_MAX_WRITES ? n : JOBQ_ATTACHMENT_MAX_WRITES;
+    for (size_t done = 0; rc == 0 && done < writes.count; done += JOBQ_ATTACHMENT_MAX_WRITES) {
+        const size_t left = writes.count - done;
+
+        request.writes = writes.items + done;
+        request.write_count = left < JOBQ_ATTACHMENT_MAX_WRITES ? left : JOBQ_ATTACHMENT_MAX_WRITES;
         rc = jobq__store_attachments(store, &request);
-        request.writes += request.write_count;
     }
     return rc;
 }
@@ -97,7 +98,8 @@ static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_
             return rc;
     }
 
-    /* This only computes the writes that discard the steps. */
+    /* This only computes the writes that discard the steps. It finds them through `undos`, which
+     * refers to all attachments. `fence` is the number of the job's last run. */
     rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &memory->arena, &writes);
     if (rc == JOBQ_EINVAL) {
         jobq__format(cause, sizeof(cause), "%s; use a plain retry",
@@ -123,8 +125,8 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
 }
 
 /* Discards the steps and then retries the job. A dry run comes first, so that no step is discarded
- * for a job that cannot be retried. JOBQ_RETRY_FORCE accepts a job that would replay a
- * stored failure. */
+ * for a job that cannot be retried. JOBQ_RETRY_FORCE accepts a job that would otherwise be refused
+ * because it would replay a stored failure; discarding steps is the remedy for that. */
 int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                    const char *step, unsigned flags, int *results)
 {

@@ -31,8 +31,9 @@ static bool is_failure_unhandled(const jobq__step_record *step)
     return step->failed_in_fence != 0;
 }
 
-/* Whether the job can have died of a step's stored failure. That failure is thrown to the handler
- * only in a later run, so the job must have been suspended or retried before. */
+/* Whether the job can have died of a step's stored failure. After a step's last try, the run ends,
+ * and the handler gets the exception in the next one. A job that has never been suspended or
+ * retried can therefore be ruled out. */
 static bool may_have_failed_step(const jobq_record *job)
 {
     /* Both numbers count how often a worker took the job, but a manual retry resets only

@@ -9,7 +9,8 @@
  * jobq_scan_next, which either tests the next job of the page or advances to another page.
  *
  * A done job normally leaves only a "summary" in the history (history.h). With the option keep_done
- * or track, the job itself is also "retained". A scan returns such a job only once.
+ * or track, the job itself is also "retained". The summaries have a stage of their own, and the
+ * retained jobs follow in the last stage, which skips those that were returned as summaries.
  */
 #include "api/admin/scan.h"
 
@@ -26,14 +27,16 @@
 
 /* The number of jobs to load per store call. Pages double while their payloads have less than
  * SMALL_PAGE_BYTES. Omitted payloads count too, because a store may read them internally. */
-enum { FIRST_PAGE = 25, LARGEST_PAGE = 800, SMALL_PAGE_BYTES = 1 << 20 };
+enum { FIRST_PAGE_SIZE = 25, MAX_PAGE_SIZE = 800, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
 struct jobq_scan {
     /* The request: */
     jobq_queue *handle;        /* the connection to the store */
     jobq__selection selection; /* the parsed filter */
-    jobq_scan_options options;
+    jobq_scan_options options; /* `expected` is the number of jobs that the caller will read */
+    /* False for a listing, whose jobs get details for display: their arguments, their cursor, and
+     * what a blocked job waits for. */
     bool is_for_action;
 
     /* The progress: */
@@ -41,21 +44,21 @@ struct jobq_scan {
     int64_t started_ms; /* the start of the time budget */
     int64_t scanned;    /* the number of jobs that were tested */
     int64_t pages_loaded;
-    bool is_stopped; /* by the time budget */
-    bool has_read_history;
+    bool is_stopped;       /* by the time budget */
+    bool has_read_history; /* only reported to the caller */
     int error;
 
     jobq_list *page;  /* the current page, or NULL */
     size_t index;     /* of the next job in it */
     size_t page_size; /* of the next page */
 
-    jobq_info *job;                     /* the one that jobq_scan_next has returned */
-    char before[JOBQ_SCAN_CURSOR_SIZE]; /* the cursor that continues with `job` */
-    char after[JOBQ_SCAN_CURSOR_SIZE];  /* the cursor that continues after it */
+    jobq_info *job;                            /* the one that jobq_scan_next has returned */
+    char cursor_at_job[JOBQ_SCAN_CURSOR_SIZE]; /* a scan from here repeats `job` */
+    char cursor_after_job[JOBQ_SCAN_CURSOR_SIZE];
 
     /* Loaded when first needed: */
-    char **names; /* of all queues */
-    size_t name_count;
+    char **queue_names;
+    size_t queue_count;
     jobq__history_index summaries; /* of one queue */
 };
 
@@ -65,11 +68,12 @@ static bool move_to_next_queue(jobq_scan *scan)
     if (scan->options.next_queue) /* the caller knows which queues have jobs */
         return scan->options.next_queue(scan->options.user_data, scan->position.state,
                                         scan->position.queue);
-    if (!scan->names)
-        scan->error = jobq_queue_names(scan->handle, &scan->names, &scan->name_count);
-    for (size_t i = 0; i < scan->name_count; i++) {
-        if (strcmp(scan->names[i], scan->position.queue) > 0) {
-            jobq__format(scan->position.queue, sizeof(scan->position.queue), "%s", scan->names[i]);
+    if (!scan->queue_names)
+        scan->error = jobq_queue_names(scan->handle, &scan->queue_names, &scan->queue_count);
+    for (size_t i = 0; i < scan->queue_count; i++) {
+        if (strcmp(scan->queue_names[i], scan->position.queue) > 0) {
+            jobq__format(scan->position.queue, sizeof(scan->position.queue), "%s",
+                         scan->queue_names[i]);
             return true;
         }
     }
@@ -88,8 +92,8 @@ void jobq_scan_skip_queue(jobq_scan *scan)
 {
     free_page(scan);
     scan->position.store_cursor[0] = '\0';
-    if (scan->page_size > FIRST_PAGE) /* the next queue may have larger jobs, or be skipped */
-        scan->page_size = FIRST_PAGE;
+    if (scan->page_size > FIRST_PAGE_SIZE) /* the next queue may have larger jobs, or be skipped */
+        scan->page_size = FIRST_PAGE_SIZE;
     if (!scan->position.iterates_queues || !move_to_next_queue(scan))
         jobq__scan_position_next_stage(&scan->position);
 }
@@ -171,8 +175,8 @@ static size_t next_page_size(const jobq_scan *scan)
     for (size_t i = 0; i < jobq_list_count(scan->page); i++)
         bytes += (size_t)jobq_info_number(jobq_list_get(scan->page, i), JOBQ_INFO_PAYLOAD_SIZE);
     if (bytes >= SMALL_PAGE_BYTES)
-        return FIRST_PAGE;
-    return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
+        return FIRST_PAGE_SIZE;
+    return 2 * scan->page_size < MAX_PAGE_SIZE ? 2 * scan->page_size : MAX_PAGE_SIZE;
 }
 
 /* Whether the filter tests a job's options, payload, error or history. The cheapest kind of page
@@ -192,6 +196,7 @@ static int load_page(jobq_scan *scan)
     const jobq_list_params listing = {
         .queue =
             jobq__slice_text(scan->position.iterates_queues ? scan->position.queue : filter->queue),
+        /* A store can select only blocked jobs by group. test_job checks the others. */
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? filter->group : NULL),
         .state = (uint8_t)state,
         .reason = scan->selection.reason,
@@ -211,15 +216,15 @@ static int load_page(jobq_scan *scan)
     return rc;
 }
 
-/* Whether the time budget is used up. It is ignored until the scan has loaded MIN_PAGES pages, or
- * has seen at least FIRST_PAGE jobs and as many as the caller expects. A listing, or a search of a
- * few jobs, is therefore complete even if the store is slow or the process pauses briefly. */
+/* Whether the time budget is used up. A minimum of work is done regardless of it, so that a short
+ * listing is complete even if the store is slow or the process pauses briefly. */
 static bool is_out_of_time(const jobq_scan *scan)
 {
-    const bool has_enough =
-        scan->scanned >= FIRST_PAGE && (size_t)scan->scanned >= scan->options.expected;
+    const bool has_seen_enough_jobs =
+        scan->scanned >= FIRST_PAGE_SIZE && (size_t)scan->scanned >= scan->options.expected;
+    const bool has_done_minimum = has_seen_enough_jobs || scan->pages_loaded >= MIN_PAGES;
 
-    return scan->options.budget_ms && (has_enough || scan->pages_loaded >= MIN_PAGES) &&
+    return scan->options.budget_ms && has_done_minimum &&
            jobq__clock_mono_ms() - scan->started_ms >= scan->options.budget_ms;
 }
 
@@ -311,7 +316,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
 
     if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
-        jobq__scan_position_save(&scan->position, scan->before);
+        jobq__scan_position_save(&scan->position, scan->cursor_at_job);
     } else {
         jobq_info_free(whole);
     }
@@ -327,7 +332,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
 }
 
 /* Whether the job died before the period that `newer_than` selects. Dead jobs come newest first, so
- * none after it can match either. */
+ * none after it can match either. A custom test replaces the filter, and must see every job. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
     return job->state == JOBQ_DEAD && !selection->custom_test && selection->filter.newer_than_ms &&
@@ -352,10 +357,11 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
     }
     if (scan->is_for_action)
         return scan->job;
+
     if (scan->position.source == JOBQ__SCAN_SUMMARIES && !scan->options.prefers_summaries)
         scan->error = load_retained(scan);
-    jobq__scan_position_save(&scan->position, scan->after);
-    scan->job->cursor = scan->after;
+    jobq__scan_position_save(&scan->position, scan->cursor_after_job);
+    scan->job->cursor = scan->cursor_after_job;
     return scan->error ? NULL : scan->job;
 }
 
@@ -372,7 +378,8 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                         .options = *options,
                         .is_for_action = is_for_action,
                         .started_ms = jobq__clock_mono_ms(),
-                        .page_size = expected && expected < FIRST_PAGE ? expected : FIRST_PAGE};
+                        .page_size =
+                            expected && expected < FIRST_PAGE_SIZE ? expected : FIRST_PAGE_SIZE};
     scan->selection.matches_short_ids = options->matches_short_ids;
     scan->position.selection = &scan->selection;
     scan->position.in_lifecycle_order = is_for_action;
@@ -407,14 +414,14 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
         *result_out = (jobq_scan_result){.scanned = scan->scanned - (scan->job != NULL),
                                          .has_read_history = scan->has_read_history};
         if (scan->job)
-            memcpy(result_out->next, scan->before, sizeof(scan->before));
+            memcpy(result_out->next, scan->cursor_at_job, sizeof(scan->cursor_at_job));
         else if (scan->position.source != JOBQ__SCAN_END)
             jobq__scan_position_save(&scan->position, result_out->next);
     }
     jobq_info_free(scan->job);
     jobq_list_free(scan->page);
     jobq__history_index_free(&scan->summaries);
-    jobq_names_free(scan->names, scan->name_count);
+    jobq_names_free(scan->queue_names, scan->queue_count);
     jobq__free(scan);
     return rc;
 }

@@ -6,7 +6,7 @@
  *
  * This file chooses the stages that a filter needs, and converts a position to and from a cursor.
  * That is "STAGE,QUEUE,STORE'S CURSOR", which is unambiguous because a queue's name contains no
- * comma.
+ * comma. In a listing, "2,mail," is the start of the ready jobs of the queue "mail".
  */
 #include "api/admin/scan_position.h"
 
@@ -15,9 +15,10 @@
 #include "driver/common.h"
 #include "util/str.h"
 
-/* A stage is an index into one of the two arrays below. JOBQ_DONE appears twice: first for the
- * summaries in the history (SUMMARY_STAGE), and then for the jobs that are kept in full. */
-enum { SUMMARY_STAGE = JOBQ_STATES - 1, STAGES = JOBQ_STATES + 1 };
+/* A stage is an index into one of the two arrays below. JOBQ_DONE appears twice, because most done
+ * jobs leave only a summary in the history (SUMMARY_STAGE), while some are kept in full (the last
+ * stage). */
+enum { STAGES = JOBQ_STATES + 1, SUMMARY_STAGE = STAGES - 2 };
 static const jobq_state listing_order[STAGES] = {
     JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
 /* A bulk action, such as a deletion, visits the states in the order in which a job passes through
@@ -32,7 +33,8 @@ static jobq_state current_state(const jobq__scan_position *position)
 
 /* Whether this stage's state is covered by the store's list of "retrying" jobs, which wait for
  * another attempt. That single list has ready, delayed and blocked jobs. If the filter asks for
- * them, the scan reads the list in the delayed stage, and skips the ready and blocked stages. */
+ * them, the scan reads the list in the delayed stage, and skips the ready and blocked stages. A
+ * custom test replaces the filter and must see every job, so it rules out this shortcut. */
 static bool lists_retries(const jobq__scan_position *position)
 {
     const bool is_waiting_state = JOBQ_STATE_BIT(current_state(position)) & JOBQ__ANY_WAITING;

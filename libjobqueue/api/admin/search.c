@@ -43,7 +43,7 @@ typedef struct {
      * framework wraps around the arguments. They are full of time limits, counters and line
      * numbers. */
     bool is_short_number;
-    int nesting;
+    int nesting; /* the number of encodings around the bytes that are being searched */
     /* 0 = not found yet, 1 = found, or an error code. The search_* functions leave their result
      * here, and search no further once it is not 0. */
     int result;
@@ -71,9 +71,12 @@ static void search_percent_encoded(word_search *search, const char *bytes, size_
         const int high = bytes[i] == '%' && i + 2 < n ? jobq__hex_digit(bytes[i + 1]) : -1;
         const int low = high >= 0 ? jobq__hex_digit(bytes[i + 2]) : -1;
 
-        jobq__buf_addc(&decoded, (char)(low >= 0 ? high << 4 | low : bytes[i]));
-        if (low >= 0)
+        if (low >= 0) {
+            jobq__buf_addc(&decoded, (char)(high << 4 | low));
             i += 2;
+        } else {
+            jobq__buf_addc(&decoded, bytes[i]);
+        }
     }
     search->result = decoded.failed
                          ? jobq__error_nomem()
@@ -118,6 +121,7 @@ static bool is_msgpack(const char *bytes, size_t n)
            jobq_payload_check(JOBQ_FORMAT_MSGPACK, bytes, n) == 0;
 }
 
+/* Recognises a serialized object, array or string, such as O:4:"User":... or a:2:{...}. */
 static bool is_php_value(const char *bytes, size_t n)
 {
     return n > 2 && (*bytes == 'O' || *bytes == 'a' || *bytes == 's') && bytes[1] == ':' &&
@@ -130,7 +134,8 @@ static bool is_pickle(const char *bytes, size_t n)
 }
 
 /* Symfony applies addslashes() to a serialized message. If the first quote is escaped, this
- * reverses that in place. Returns the new length. */
+ * reverses that in place. Returns the new length. The bytes have passed is_php_value, so they do
+ * not begin with a quote. */
 static size_t strip_slashes(char *bytes, size_t n)
 {
     const char *quote = memchr(bytes, '"', n);
@@ -206,8 +211,10 @@ static void decode_and_search(word_search *search, const char *bytes, size_t n)
         search_if_encoded(search, copy, decoded_n);
         if (n < OPAQUE_BASE64_BYTES)
             search_bytes(search, bytes, n);
-    } else if (!search_if_encoded(search, memcpy(copy, bytes, n), n)) {
-        search_bytes(search, bytes, n);
+    } else {
+        memcpy(copy, bytes, n);
+        if (!search_if_encoded(search, copy, n))
+            search_bytes(search, bytes, n);
     }
     search->nesting--;
     jobq__free(copy);
@@ -248,9 +255,11 @@ static void search_value(word_search *search, int format, const void *bytes, siz
 
     /* Text such as "customer":42 spans several tokens, so also search the whole value as JSON. */
     if (rc == 0 && strpbrk(search->text, "\"[]{},")) {
-        rc = jobq_payload_to_json(format, bytes, n, &json, &n);
+        size_t json_n = 0;
+
+        rc = jobq_payload_to_json(format, bytes, n, &json, &json_n);
         if (rc == 0)
-            search_bytes(search, json, n);
+            search_bytes(search, json, json_n);
     }
     if (rc == JOBQ_ENOMEM)
         search->result = jobq__error_nomem();
@@ -268,7 +277,7 @@ static void search_error(word_search *search, const char *message, const char *t
 }
 
 /* Compares the text with the ids (host:pid:random) of the job's workers. Only a whole id matches,
- * or erasing customer 42 would delete the jobs of process 42. */
+ * or a deletion that searches for customer 42 would include the jobs of process 42. */
 static void search_workers(word_search *search, const jobq_info *job)
 {
     jobq_attempt attempt;
@@ -314,6 +323,7 @@ static void search_input(word_search *search, const jobq_info *job)
         search_bytes(search, key, key_n);
         decode_and_search(search, value, n);
     }
+    /* The label that the application has given to a member of a graph of jobs. */
     search_bytes(search, job->header.flow.key.p, job->header.flow.key.n);
 }
 

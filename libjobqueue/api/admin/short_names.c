@@ -19,9 +19,9 @@ enum { SAMPLE_SIZE = 1000, MAX_CANDIDATES = 8, DAY_MINUTES = 24 * 60 };
 
 typedef struct {
     jobq_queue *handle;
-    jobq_name_lookup lookup;
-    bool is_exact;         /* the given name has turned out to be a full name */
-    bool has_skipped_jobs; /* read_jobs has reached its limit */
+    jobq_name_lookup lookup; /* the name that the user has typed, and what it is for */
+    bool is_exact;           /* the given name has turned out to be a full name */
+    bool has_skipped_jobs;   /* read_jobs has reached its limit */
     char candidates[MAX_CANDIDATES][JOBQ_JOB_NAME_SIZE];
     size_t count;
 } name_search;
@@ -168,6 +168,7 @@ static int read_sources(name_search *search)
                                                     read_limits,   read_all_jobs_if_needed};
     int rc = 0;
 
+    /* Only a paused name can be resumed, and only an existing limit removed. */
     if (search->lookup.use == JOBQ_NAME_FOR_RESUME)
         return read_pauses(search);
     if (search->lookup.use == JOBQ_NAME_FOR_LIMIT_REMOVAL)
@@ -193,11 +194,11 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
 {
     name_search search = {.handle = queue, .lookup = *lookup};
     const char *name = lookup->name;
-    char candidates[3 * JOBQ_JOB_NAME_SIZE];
+    char choices[3 * JOBQ_JOB_NAME_SIZE];
     int rc;
 
     jobq__error_clear();
-    if (short_name(name) != name) /* it has a namespace or prefix already */
+    if (strcmp(short_name(name), name) != 0) /* it has a namespace or prefix already */
         return 0;
     if (jobq__check_name(name, strlen(name)) < 0 ||
         (lookup->queue && jobq__check_queue(lookup->queue, strlen(lookup->queue)) < 0))
@@ -206,6 +207,7 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
     rc = read_sources(&search);
     if (rc < 0)
         return rc;
+    /* A new pause or limit with a misspelt name would silently have no effect. */
     if (search.count == 0 && lookup->use == JOBQ_NAME_FOR_NEW_RULE)
         return jobq__error_set(
             JOBQ_ENOTFOUND,
@@ -216,9 +218,9 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
     if (search.count == 0 || search.is_exact)
         return 0;
     if (search.count > 1) {
-        jobq__str_list(candidates, sizeof(candidates), candidate_at, &search);
+        jobq__str_list(choices, sizeof(choices), candidate_at, &search);
         return jobq__error_invalid("name", "the job name \"%s\" is ambiguous; use one of %s", name,
-                                   candidates);
+                                   choices);
     }
     memcpy(name_out, search.candidates[0], JOBQ_JOB_NAME_SIZE);
     return 1;

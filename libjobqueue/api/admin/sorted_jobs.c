@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Returns a queue's jobs in the order of their pushes, which no listing of a store has. A copy
- * needs it to preserve that order in another store. Up to MAX_PAGE_BYTES of jobs stay in memory. Of
- * further jobs only the sort key and id are kept, and each is read again when its turn comes.
+ * Returns a queue's jobs in the order of their pushes, so that copy_jobs.c can keep that order in
+ * another store. No store lists jobs in that order, so they are all collected and sorted here.
+ *
+ * Up to MAX_PAGE_BYTES of jobs stay in memory. Of further jobs only the sort key and id are kept,
+ * and each is read again when its turn comes.
  *
  * The input is the store's listing of one state after another: delayed, ready, blocked and dead.
  * Blocked jobs wait for a limit of their group, such as a tenant. They are listed group by group,
@@ -25,7 +27,7 @@ typedef struct {
 
     /* What append_job() needs to return the job. These fields do not affect the order. */
     const jobq_record *record; /* NULL if its page was not kept */
-    bool saved_goes_first;
+    bool goes_first;           /* the job was put at the front of its group */
 } sort_entry;
 
 static size_t estimate_bytes(const jobq_batch *page)
@@ -60,13 +62,14 @@ static int64_t sort_time(const jobq__sorted_jobs *jobs, const jobq_record *job)
 int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
                           bool (*is_selected)(const jobq_record *job))
 {
-    const size_t old_size = jobs->entries.n, bytes = jobs->page_bytes + estimate_bytes(page);
-    const bool keeps_page = bytes <= MAX_PAGE_BYTES;
+    const size_t old_entries_size = jobs->entries.n;
+    const size_t bytes_with_page = jobs->page_bytes + estimate_bytes(page);
+    const bool keeps_page = bytes_with_page <= MAX_PAGE_BYTES;
 
     for (const jobq_record *job = page->first; job; job = job->next) {
         sort_entry entry = {.sequence = job->sequence,
                             .record = keeps_page ? job : NULL,
-                            .saved_goes_first = job->goes_first};
+                            .goes_first = job->goes_first};
 
         if (!is_selected(job))
             continue;
@@ -75,16 +78,17 @@ int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
         jobs->last.available_at_ms = job->available_at_ms;
         jobs->last.sequence = job->sequence;
 
-        jobs->entries.failed |= !jobq__batch_copy_slice(&jobs->ids, &entry.id, job->id);
+        if (!jobq__batch_copy_slice(&jobs->ids, &entry.id, job->id))
+            jobs->entries.failed = true; /* out of memory, which is reported below */
         jobq__buf_add(&jobs->entries, &entry, sizeof(entry));
     }
 
     /* If new entries point into the page, take over its memory. */
-    if (keeps_page && jobs->entries.n > old_size) {
+    if (keeps_page && jobs->entries.n > old_entries_size) {
         jobq__buf_add(&jobs->pages, page, sizeof(*page));
         if (jobs->pages.failed)
             return jobq__error_nomem();
-        jobs->page_bytes = bytes;
+        jobs->page_bytes = bytes_with_page;
         *page = (jobq_batch){0};
     }
     return jobs->entries.failed ? jobq__error_nomem() : 0;
@@ -107,9 +111,9 @@ static int append_job(const jobq__sorted_jobs *jobs, const sort_entry *entry, jo
     if (!entry->record) {
         const int rc = jobq__store_find(jobs->store, jobs->queue, entry->id, out);
 
-        /* Only a listing reports whether a job was put at the front of its group. */
+        /* Only a listing reports this field, and a lookup by id does not. */
         if (rc == 0)
-            out->last->goes_first = entry->saved_goes_first;
+            out->last->goes_first = entry->goes_first;
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     }
     if (!jobq_batch_add(out))
