@@ -14,6 +14,7 @@
 
 /* ---- called in a process that runs handlers -------------------------------------------------- */
 
+/* Whether a job was cut short, as by a timeout, so that this process must run no other. */
 bool jobq_worker_is_interrupted(const jobq_worker *worker)
 {
     return worker->interrupted;
@@ -95,7 +96,7 @@ static void request_stop(jobq_worker *worker, uint32_t reason)
 
 void jobq_worker_stop(jobq_worker *worker)
 {
-    request_stop(worker, JOBQ__STOP_SIGNAL);
+    request_stop(worker, JOBQ__STOP_SIGNAL); /* logged like SIGTERM, as "shutdown requested" */
 }
 
 void jobq_worker_restart(jobq_worker *worker)
@@ -110,6 +111,7 @@ void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
     jobq_worker_stop(worker);
 }
 
+/* Makes an idle inline worker look for jobs again. It sleeps on the pipe that carries signals. */
 void jobq_worker_wake(jobq_worker *worker)
 {
     if (worker->role == JOBQ_ROLE_INLINE && !jobq__worker_is_forked(worker))
@@ -127,7 +129,8 @@ const char *jobq_worker_id(const jobq_worker *worker)
 }
 
 /* Returns the sum of counter i over this run, earlier runs and the queue handle, which counts
- * pushes. LAST_AGE instead comes from the latest run that received a job. */
+ * pushes. LAST_AGE, the age of the last job received, cannot be summed. It comes from the latest
+ * run that received a job. */
 int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **name_out)
 {
     const jobq__control_block *control_block = worker->shared.control_block;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the schedules that a worker declares in its code, and writes them to the store.
+ * Keeps the schedules that a worker declares in its code, and writes them to the store. A schedule
+ * is a recurring job, and is named after the job (`message`) that it pushes.
  */
 #include "worker/common/schedules.h"
 
@@ -8,6 +9,7 @@
 #include "core/client/message.h"
 #include "orchestration/schedules/change.h"
 
+/* worker->schedules is a byte buffer that serves as a growing array. */
 static const jobq__schedule *schedule_at(const jobq_worker *worker, size_t i)
 {
     return (const jobq__schedule *)(const void *)worker->schedules.p + i;
@@ -29,7 +31,7 @@ static int add_copy(jobq_worker *worker, jobq__schedule schedule)
     if (!encoded.failed)
         copy = jobq__arena_slice(&worker->schedule_strings, encoded.p, encoded.n);
     jobq__buf_free(&encoded);
-    if (!jobq__schedule_decode(copy, &schedule))
+    if (!jobq__schedule_decode(copy, &schedule)) /* `copy` is empty if an allocation failed */
         return jobq__error_nomem();
     jobq__buf_add(&worker->schedules, &schedule, sizeof(schedule));
     return worker->schedules.failed ? jobq__error_nomem() : 0;
@@ -44,7 +46,7 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
     jobq__error_clear();
     if (!worker || !message || message->name.n == 0)
         return jobq__error_set(JOBQ_EINVAL, "expected a worker and a message that has a name");
-    if (worker->role >= 0)
+    if (worker->role >= 0) /* it is -1 until the worker starts */
         return jobq__error_set(JOBQ_EINVAL, "schedules must be set before the worker starts");
     name = jobq__slice(message->name.p, message->name.n);
     rc = jobq__schedule_prepare(worker->queue, name, message, conf, &schedule);
@@ -103,8 +105,9 @@ int jobq_worker_store_schedules(jobq_worker *worker)
     return rc < 0 ? rc : 0;
 }
 
-/* Appends "NAME@HASH\n" per schedule. A declared schedule fires only while a live worker lists
- * it. */
+/* Appends "NAME@HASH\n" per schedule, where HASH identifies its definition. The worker publishes
+ * this list in the store. A declared schedule fires only while a live worker lists it, so removing
+ * it from the code stops it. */
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < jobq__worker_schedule_count(worker); i++) {

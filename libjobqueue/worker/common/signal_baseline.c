@@ -14,20 +14,20 @@
 #include "worker/common/signals.h"
 
 static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
-enum { TIMERS = JOBQ_ARRAY_LENGTH(timers) };
+enum { TIMER_COUNT = JOBQ_ARRAY_LENGTH(timers) };
 
 /* The signals whose handlers are restored between jobs. Faults and real-time signals are left out,
  * because a runtime that a job loads, such as a JVM, installs handlers for them once and depends on
  * them. */
-static const int restored[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,   SIGPIPE, SIGALRM,
-                               SIGTERM, SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN,   SIGTTOU, SIGURG,
-                               SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
-enum { RESTORED = JOBQ_ARRAY_LENGTH(restored) };
+static const int restored_signals[] = {
+    SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2, SIGPIPE, SIGALRM, SIGTERM, SIGCHLD,   SIGCONT,
+    SIGTSTP, SIGTTIN, SIGTTOU, SIGURG,  SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
+enum { SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(restored_signals) };
 
 static struct {
     bool saved;
-    bool timer_running[TIMERS];
-    struct sigaction actions[RESTORED];
+    bool timer_running[TIMER_COUNT]; /* such a timer is not a job's, and is left running */
+    struct sigaction actions[SIGNAL_COUNT];
     sigset_t mask;
 } baseline;
 
@@ -40,12 +40,14 @@ static void save_baseline(void)
 {
     struct itimerval timer;
 
+    /* The application's startup code may have replaced the worker's own handlers. */
     jobq__signals_reinstall();
-    for (size_t i = 0; i < TIMERS; i++)
+
+    for (size_t i = 0; i < TIMER_COUNT; i++)
         baseline.timer_running[i] =
             getitimer(timers[i], &timer) == 0 && (timer.it_value.tv_sec || timer.it_value.tv_usec);
-    for (size_t i = 0; i < RESTORED; i++)
-        sigaction(restored[i], NULL, &baseline.actions[i]);
+    for (size_t i = 0; i < SIGNAL_COUNT; i++)
+        sigaction(restored_signals[i], NULL, &baseline.actions[i]);
     sigemptyset(&baseline.mask);
     pthread_sigmask(SIG_SETMASK, NULL, &baseline.mask);
     baseline.saved = true;
@@ -53,7 +55,7 @@ static void save_baseline(void)
 
 /* Discards the signals that are pending only because a job has blocked them. A SIGALRM, for
  * example, would kill the process as soon as it is unblocked. The worker's own signals are kept, so
- * that an inline worker still sees a SIGTERM. */
+ * that a worker without child processes still sees a SIGTERM. */
 static void discard_signals_blocked_by_job(void)
 {
     sigset_t pending;
@@ -72,22 +74,28 @@ static void discard_signals_blocked_by_job(void)
     }
 }
 
+static bool has_baseline_mask(void)
+{
+    /* The kernel fills only a part of a sigset_t. Starting from a copy makes the rest equal. */
+    sigset_t current = baseline.mask;
+
+    pthread_sigmask(SIG_SETMASK, NULL, &current); /* with NULL, this only reads the mask */
+    return memcmp(&current, &baseline.mask, sizeof(current)) == 0;
+}
+
 /* The first call saves the baseline. Later calls return the timers and the mask to it. */
 void jobq__signals_reset_timers_and_mask(void)
 {
     static const struct itimerval stopped;
-    sigset_t mask;
 
     if (!baseline.saved) {
         save_baseline();
         return;
     }
-    for (size_t i = 0; i < TIMERS; i++)
+    for (size_t i = 0; i < TIMER_COUNT; i++)
         if (!baseline.timer_running[i])
             setitimer(timers[i], &stopped, NULL);
-    mask = baseline.mask; /* for memcmp, because the next call fills only a part of the set */
-    pthread_sigmask(SIG_SETMASK, NULL, &mask);
-    if (memcmp(&mask, &baseline.mask, sizeof(mask)) == 0)
+    if (has_baseline_mask())
         return;
 
     discard_signals_blocked_by_job();
@@ -108,10 +116,10 @@ static bool has_sigchld_handler(void)
  * loop such as libuv installs it only once, for its first subprocess. */
 void jobq__signals_reset_handlers(bool all)
 {
-    for (size_t i = 0; baseline.saved && i < RESTORED; i++) {
-        const bool keeps_handler = !all && restored[i] == SIGCHLD && has_sigchld_handler();
+    for (size_t i = 0; baseline.saved && i < SIGNAL_COUNT; i++) {
+        const bool keeps_handler = !all && restored_signals[i] == SIGCHLD && has_sigchld_handler();
 
         if (!keeps_handler)
-            sigaction(restored[i], &baseline.actions[i], NULL);
+            sigaction(restored_signals[i], &baseline.actions[i], NULL);
     }
 }

@@ -31,7 +31,8 @@ enum { NO_PIPE = 0, INLINE = 1, MASTER = 2 };
 
 /* The signals that a worker takes over, and the modes in which it does. */
 static const struct {
-    int signal_number, modes;
+    int signal_number;
+    int modes;         /* a bit mask of INLINE and MASTER */
     bool keep_ignored; /* preserve an inherited SIG_IGN, as set by nohup */
 } watched[] = {
     {SIGTERM, INLINE | MASTER, false}, {SIGINT, INLINE | MASTER, false},
@@ -40,14 +41,14 @@ static const struct {
     {SIGCONT, INLINE | MASTER, false}, {SIGCHLD, MASTER, false},
     {SIGPIPE, MASTER, false},
 };
-enum { WATCHED = JOBQ_ARRAY_LENGTH(watched) };
+enum { WATCHED_COUNT = JOBQ_ARRAY_LENGTH(watched) };
 
 /* What jobq__signals_install has set up, and the previous state that it replaced. */
 static struct {
     int mode; /* NO_PIPE, INLINE or MASTER */
     int pipe[2];
-    pid_t owner; /* a signal handler that sees another pid is in a process forked by a job */
-    struct sigaction old[WATCHED], old_sigurg;
+    pid_t pid; /* a signal handler that sees another pid is in a process forked by a job */
+    struct sigaction old[WATCHED_COUNT], old_sigurg;
     bool has_sigurg; /* an inline worker has installed its SIGURG handler */
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
@@ -81,7 +82,7 @@ static void queue_signal(int signal_number)
     const char byte = (char)signal_number;
     ssize_t n = 0;
 
-    if (getpid() != installed.owner)
+    if (getpid() != installed.pid)
         run_default_action(signal_number);
     else
         n = write(installed.pipe[1], &byte, 1);
@@ -93,11 +94,11 @@ static void queue_signal(int signal_number)
     errno = saved_errno;
 }
 
-static void ignore_signal(int signal_number)
+static void ignore_unless_forked(int signal_number)
 {
     const int saved_errno = errno;
 
-    if (getpid() != installed.owner)
+    if (getpid() != installed.pid)
         run_default_action(signal_number);
     errno = saved_errno;
 }
@@ -147,19 +148,21 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? MASTER : INLINE;
-    jobq__signals_forget_baseline();
+    jobq__signals_forget_baseline(); /* the state that an earlier worker restored between jobs */
     atomic_store(&wakeup_pending, false);
-    installed.owner = getpid();
+    installed.pid = getpid();
+
     sigemptyset(&unblock);
-    for (size_t i = 0; i < WATCHED; i++) {
+    for (size_t i = 0; i < WATCHED_COUNT; i++) {
+        const int signal_number = watched[i].signal_number;
+
         if (!is_handled_in_mode(i))
             continue;
-        set_handler(watched[i].signal_number,
-                    watched[i].signal_number == SIGPIPE ? SIG_IGN : queue_signal, SA_RESTART,
+        set_handler(signal_number, signal_number == SIGPIPE ? SIG_IGN : queue_signal, SA_RESTART,
                     &installed.old[i]);
-        if (stays_ignored(i))
-            sigaction(watched[i].signal_number, &installed.old[i], NULL);
-        sigaddset(&unblock, watched[i].signal_number);
+        if (stays_ignored(i)) /* known only now, from the action that was replaced */
+            sigaction(signal_number, &installed.old[i], NULL);
+        sigaddset(&unblock, signal_number);
     }
     pthread_sigmask(SIG_UNBLOCK, &unblock, &installed.old_mask);
     return 0;
@@ -188,7 +191,7 @@ void jobq__signals_reinstall(void)
         set_handler(SIGURG, on_interrupt, 0, NULL);
         sigaddset(&unblock, SIGURG);
     }
-    for (size_t i = 0; i < WATCHED; i++) {
+    for (size_t i = 0; i < WATCHED_COUNT; i++) {
         if (installed.mode == INLINE && is_taken_over(i)) {
             set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
             sigaddset(&unblock, watched[i].signal_number);
@@ -199,7 +202,7 @@ void jobq__signals_reinstall(void)
 
 bool jobq__signals_is_own(int signal_number)
 {
-    for (size_t i = 0; i < WATCHED; i++)
+    for (size_t i = 0; i < WATCHED_COUNT; i++)
         if (watched[i].signal_number == signal_number)
             return is_handled_in_mode(i);
     return false;
@@ -215,9 +218,9 @@ static void close_pipe(void)
 
 void jobq__signals_restore(void)
 {
-    if (installed.mode == NO_PIPE || installed.owner != getpid())
+    if (installed.mode == NO_PIPE || installed.pid != getpid())
         return;
-    for (size_t i = 0; i < WATCHED; i++)
+    for (size_t i = 0; i < WATCHED_COUNT; i++)
         if (is_handled_in_mode(i))
             sigaction(watched[i].signal_number, &installed.old[i], NULL);
     if (installed.has_sigurg)
@@ -237,7 +240,7 @@ typedef enum { CHILD, DISPATCHER } forked_role;
  * caller unblocks the signals afterwards. */
 static void reset_after_fork(forked_role role)
 {
-    for (size_t i = 0; i < WATCHED; i++) {
+    for (size_t i = 0; i < WATCHED_COUNT; i++) {
         const struct sigaction *application_action = &installed.old[i];
 
         if (!is_taken_over(i))
@@ -251,7 +254,7 @@ static void reset_after_fork(forked_role role)
                 sigaction(SIGPIPE, application_action, NULL);
             break;
         default:
-            set_handler(watched[i].signal_number, role == CHILD ? ignore_signal : SIG_IGN,
+            set_handler(watched[i].signal_number, role == CHILD ? ignore_unless_forked : SIG_IGN,
                         SA_RESTART, NULL);
         }
     }
@@ -263,7 +266,7 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
 {
     sigset_t mask;
 
-    installed.owner = getpid();
+    installed.pid = getpid();
     reset_after_fork(CHILD);
     interrupt_hook = interrupt;
     interrupt_user_data = user_data;
@@ -336,7 +339,7 @@ int jobq__signals_next(void)
 /* Wakes an inline worker's loop, from any thread. */
 void jobq__signals_wake(void)
 {
-    if (installed.mode == INLINE && installed.owner == getpid() &&
+    if (installed.mode == INLINE && installed.pid == getpid() &&
         !atomic_exchange(&wakeup_pending, true))
         jobq__fd_wake(installed.pipe[1]);
 }

@@ -51,8 +51,9 @@ static void *map_next(int fd, off_t *offset, void *address, size_t size)
     return mapped == MAP_FAILED ? NULL : mapped;
 }
 
-/* Maps the parts of the file after the header and points `shared` at them. A pointer that is
- * already set keeps its address. Returns the size that the file must have, or -1. */
+/* Maps the parts of the file after the header and points `shared` at them. In the master, the
+ * pointers are already set, and the file replaces the memory at those addresses. After exec they
+ * are NULL, and get new addresses. Returns the size that the file must have, or -1. */
 static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
 {
     off_t offset = sysconf(_SC_PAGESIZE);
@@ -64,6 +65,7 @@ static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
         map_next(fd, &offset, shared->result_buffers, shared->result_buffer_size * slots);
     if (!shared->control_block || !shared->body_buffers || !shared->result_buffers)
         return -1;
+    /* The slots are at the end of the first mapping, after the control block. */
     shared->slots = (char *)shared->control_block + shared->size - shared->slot_size * slots;
     return offset;
 }
@@ -111,6 +113,7 @@ static bool move_to_file(int fd, file_header *header)
     return size > 0 && ftruncate(fd, size) == 0;
 }
 
+/* Step 1. Returns the file's descriptor or an error code. */
 int jobq__spawn_prepare(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
@@ -139,6 +142,8 @@ static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
         fcntl(shared->slot_wakeups[slot][end], F_SETFD, flags);
 }
 
+/* sudo may have started the worker in a directory that its user is not allowed to enter. Already
+ * being there therefore counts as success. */
 bool jobq__spawn_enter_directory(const char *directory)
 {
     char current[PATH_MAX];
@@ -147,6 +152,7 @@ bool jobq__spawn_enter_directory(const char *directory)
            (errno == EACCES && getcwd(current, sizeof(current)) && strcmp(current, directory) == 0);
 }
 
+/* Step 2. Returns only on failure, with errno set. */
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
 {
     const jobq__shared *shared = &worker->shared;
@@ -154,10 +160,14 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
     char **arguments = jobq__launch_arguments();
     char value[80], path[PATH_MAX];
 
+    /* The order is that of FIELD_*. Only a child for async jobs has its own wakeup pipe. */
     snprintf(value, sizeof(value), "%d %d %u %d %d", (int)getpid(), memory_fd, slot,
              wake ? wake[0] : -1, wake ? wake[1] : -1);
+
+    /* Keep the file and the pipes open across exec. */
     fcntl(memory_fd, F_SETFD, 0);
     set_pipe_flags(shared, slot, 0);
+
     errno = ENOENT; /* reported if the command line is not known */
     if (arguments && setenv(child_variable, value, 1) == 0 &&
         jobq__spawn_enter_directory(jobq__launch_directory()))
@@ -205,6 +215,7 @@ static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
     return 0;
 }
 
+/* Step 3. Returns the index of this child's slot, or an error code. */
 int jobq__spawn_attach(jobq_worker *worker)
 {
     file_header header;
@@ -223,7 +234,7 @@ int jobq__spawn_attach(jobq_worker *worker)
     /* These are the master's addresses. With NULL, map_file lets the kernel choose new ones. */
     shared->control_block = NULL;
     shared->body_buffers = shared->result_buffers = NULL;
-    shared->deliveries = NULL;
+    shared->deliveries = NULL; /* not in the file, because children do not use this table */
     if (map_file(fields[FIELD_MEMORY_FD], shared, header.slot_count) < 0)
         return jobq__error_set(JOBQ_ENOMEM, "cannot map the worker's shared memory: %s",
                                strerror(errno));

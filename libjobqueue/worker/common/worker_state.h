@@ -38,57 +38,63 @@ typedef struct {
 } jobq__sink;
 
 struct jobq_worker {
+    /* ---- set before the worker starts ---- */
+
     /* What the application has configured. */
-    jobq_queue *queue;   /* the handle of the store connection; borrowed */
-    jobq_conf *conf;     /* constructor's options */
+    jobq_queue *queue;   /* the connection to the store, not a single named queue; borrowed */
+    jobq_conf *conf;     /* the options given to the constructor */
     jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
     jobq__handler *handlers;
     size_t handler_count;
-    jobq__buf schedules; /* an array of its recurring jobs (common/schedules.c) */
+    uint32_t listened_events; /* bit i: the event named jobq_event_list(i) has a listener */
+    jobq__buf schedules;      /* an array of its recurring jobs (common/schedules.c) */
     jobq__arena schedule_strings;
-
-    /* The resolver: an application's callback that supplies handlers for unregistered job names. */
-    bool expects_resolved_options; /* its handlers have options of their own */
-    jobq_conf *resolved_conf;      /* options of the handler that it found last, or NULL */
-    bool has_resolver;
-
-    /* Running the application's code. A failure hook is a handler's `failed` callback, which runs
-     * after its job has failed for good. */
-    bool runs_failure_hooks;     /* the binding supports them */
-    uint32_t listened_events;    /* bit i: jobq_event_list(i) has a listener */
-    bool abandoned_connection;   /* a database connection of the application is unusable */
-    bool interrupted;            /* a job was interrupted, so this process must run no other */
-    jobq__loop loop;             /* state of the `looping` and `idle` events */
-    jobq_info *dead_job;         /* the job whose failure hook is running, or NULL */
-    jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */
-
-    /* Where the worker logs. */
-    jobq__sink sink;
-    bool sink_overridden; /* run() was given an `output` option */
 
     /* The names of the queues that it serves. */
     char **queues;
     size_t queue_count;
     bool queues_given; /* otherwise it serves the default queue */
 
-    /* The current call of run(), and this process's part in it. */
-    jobq__shared shared; /* the memory that the worker's processes share (ipc/shm.h) */
-    int role;            /* JOBQ_ROLE_* once started, -1 before */
-    uint32_t slot;       /* child: the index of its area in the shared memory */
-    jobq_job job;        /* child and inline: the current job */
-    int64_t started_mono_ms;
-    jobq_restart_mark restart_mark;    /* lets it ignore restart requests from before its start */
-    int64_t fork_generation;           /* see jobq__worker_is_forked */
-    pid_t master_pid;                  /* pool mode only */
+    /* Where the worker logs. */
+    jobq__sink sink;
+    bool sink_overridden; /* run() was given an `output` option */
+
+    /* What the binding provides. A resolver supplies handlers for unregistered job names. */
+    jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */
+    bool runs_failure_hooks;     /* it can run a handler's `failed` callback */
+    bool has_resolver;
+    bool expects_resolved_options; /* the resolver's handlers have options of their own */
+
+    /* ---- used during a call of run() ---- */
+
+    /* Which of the worker's processes this is. */
+    int role;                          /* JOBQ_ROLE_* once started, -1 before */
     struct jobq__inline *inline_state; /* set while an inline worker runs */
     struct jobq__child *child;         /* set in a child process */
-    char *ready_file;                  /* absolute path of the file for readiness probes, or NULL */
-    jobq__stdio_guard stdio;           /* restores stdout and stderr if a job closes them */
+    uint32_t slot;                     /* child: the index of its area in the shared memory */
+    int64_t fork_generation;           /* see jobq__worker_is_forked */
+
+    /* The worker as a whole. */
+    jobq__shared shared; /* the memory that the worker's processes share (ipc/shm.h) */
+    pid_t master_pid;    /* pool mode only */
+    int64_t started_mono_ms;
+    jobq_restart_mark restart_mark; /* lets it ignore restart requests from before its start */
+    char *ready_file;               /* absolute path of the file for readiness probes, or NULL */
+
+    /* Only in a process that runs handlers: a child or an inline worker. */
+    jobq_job job;              /* the current job */
+    jobq_conf *resolved_conf;  /* options of the handler that the resolver found last, or NULL */
+    jobq_info *dead_job;       /* the job whose `failed` callback is running, or NULL */
+    jobq__loop loop;           /* when to emit the events `looping` (before a job) and `idle` */
+    bool abandoned_connection; /* a database connection of the application is unusable */
+    bool interrupted;          /* a job was interrupted, so this process must run no other */
+    jobq__stdio_guard stdio;   /* restores stdout and stderr if a job closes them */
     /* The master flushed all C streams before the last fork. The child can thus flush them when it
      * exits, without repeating the master's output. */
     bool stdio_flushed;
 
-    /* What the application can ask about the worker. */
+    /* ---- what the application can ask, also after run() has returned ---- */
+
     char stop_message[512];                    /* why it has stopped */
     int64_t previous_counters[JOBQ__COUNTERS]; /* statistics of earlier calls of run() */
     char id[JOBQ__WORKER_ID_SIZE];             /* its id in the store */

@@ -112,33 +112,37 @@ static bool are_jobs_waiting(jobq__scheduler *scheduler)
 static bool could_use_another_child(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
+    /* A schedule, batch or limit is about to be processed. */
     const bool jobs_may_become_ready = input->fetch.round_pending;
+    const bool has_child_without_work = input->fetch.children_with_room > 0 &&
+                                        jobq__policy_queues_are_empty(input) &&
+                                        !jobs_may_become_ready;
 
-    if (input->fetch.children_with_room > 0 && jobq__policy_queues_are_empty(input) &&
-        !jobs_may_become_ready)
-        return false; /* an existing child has nothing to do */
+    if (has_child_without_work)
+        return false;
     if (input->fetch.vetoed)
         return false; /* the application's `looping` listeners refuse new jobs */
     if (atomic_load(&scheduler->control_block->app_outage.since_ms))
-        return false; /* the application has an outage */
+        return false; /* no job can start, as when the application's database is down */
     return jobq__policy_may_fetch(input) && jobq__scheduler_is_connected(scheduler);
 }
 
 static void grow_if_needed(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
-    const bool waited_before = state->jobs_waited;
+    const bool waited_at_last_check = state->jobs_waited;
 
     if (size >= max || !could_use_another_child(scheduler)) {
-        state->jobs_waited = false;
+        state->jobs_waited = false; /* the two checks start over */
         return;
     }
 
+    /* A child that is merely between two jobs only postpones the check. */
     if (scheduler->now_ms < state->next_check_ms || !are_all_busy(scheduler))
         return;
     state->next_check_ms = scheduler->now_ms + CHECK_INTERVAL_MS;
     state->jobs_waited = are_jobs_waiting(scheduler);
-    if (!waited_before || !state->jobs_waited)
+    if (!waited_at_last_check || !state->jobs_waited)
         return;
 
     resize(scheduler, jobq__min(2 * size, max), "jobs are waiting");

@@ -30,16 +30,17 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
                                    bool had_concurrent_jobs)
 {
     int status = atomic_load(&slot->wait_status); /* macOS's WIFEXITED needs a variable */
-    uint32_t kind = atomic_load(&slot->kill_kind);
+    const uint32_t kind = atomic_load(&slot->kill_kind);
+    const bool caused_kill = atomic_load(&slot->killed_delivery) == delivery_number;
 
     if (kind == JOBQ__KILL_STOP)
         return JOBQ_OUTCOME_STOPPED;
-    if (kind == JOBQ__KILL_MEMORY && !had_concurrent_jobs &&
-        atomic_load(&slot->killed_delivery) != delivery_number)
-        return JOBQ_OUTCOME_STOPPED; /* the kill was meant for the previous job */
     if (kind == JOBQ__KILL_TIMEOUT)
-        return atomic_load(&slot->killed_delivery) == delivery_number ? JOBQ_OUTCOME_TIMED_OUT
-                                                                      : JOBQ_OUTCOME_STOPPED;
+        return caused_kill ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED;
+    /* The previous job exceeded the memory limit, and this one began just before the kill. With
+     * concurrent jobs, any of them may have used the memory. */
+    if (kind == JOBQ__KILL_MEMORY && !caused_kill && !had_concurrent_jobs)
+        return JOBQ_OUTCOME_STOPPED;
     /* A normal exit without a fatal error means that the handler called exit(). With concurrent
      * jobs the caller is unknown, so they all count as crashed. */
     if (!had_concurrent_jobs && WIFEXITED(status) && atomic_load(&slot->fatal_n) == 0)
@@ -105,10 +106,10 @@ static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slo
         inflight->delivery->in_step = true;
         inflight->delay_ms = run->step_backoff_ms;
     }
-    /* A job that has saved a step, which is stored as an "attachment", gets its tries back. */
+    /* A job that has completed a step has made progress, and so gets all of its tries back. */
     if (run && atomic_load(&run->reset_counters_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
-        inflight->delivery->policy.has_attachments = true;
+        inflight->delivery->policy.has_attachments = true; /* the step's stored result */
     }
 }
 
@@ -130,30 +131,35 @@ static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *c
         jobq__death_set_error(inflight, outcome, slot, died_in_step(run, inflight) ? run : NULL,
                               scheduler->settings->max_memory_mb);
 
-    /* The application's transaction may have completed the job before the child died. */
+    /* A "done statement" is SQL that completes the job in the application's own transaction. If the
+     * handler has asked for one, the job may be done despite the death. */
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
+    /* The job's history will say that another job may have caused the crash. */
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
+
     jobq__jobs_count_run(scheduler, inflight);
     jobq__jobs_end(scheduler, inflight, outcome);
-    jobq__results_count_unsettled(child, inflight);
+    jobq__results_count_unsettled(child, inflight); /* keeps the slot until the outcome is stored */
 }
 
-/* Takes the unstarted jobs back, and ends the others. A job that had finished and only awaited this
- * exit keeps its outcome. */
+/* Takes the unstarted jobs back, and ends the others. A job with awaits_exit has already reported
+ * its outcome, which was held back until the child was gone. */
 static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    size_t started = 0;
+    size_t running = 0;
 
     jobq__assign_revoke_child(scheduler, child);
     for (const jobq__inflight *inflight = child->assigned.first; inflight;
          inflight = inflight->next)
-        started += !inflight->awaits_exit;
-    while (child->assigned.first) {
-        if (child->assigned.first->awaits_exit)
-            jobq__jobs_end(scheduler, child->assigned.first, child->assigned.first->outcome);
+        running += !inflight->awaits_exit;
+    while (child->assigned.first) { /* ending a job removes it from this list */
+        jobq__inflight *inflight = child->assigned.first;
+
+        if (inflight->awaits_exit)
+            jobq__jobs_end(scheduler, inflight, inflight->outcome);
         else
-            end_job_after_death(scheduler, child, child->assigned.first,
-                                /* had_concurrent_jobs */ started > 1);
+            end_job_after_death(scheduler, child, inflight,
+                                /* had_concurrent_jobs */ running > 1);
     }
 }
 

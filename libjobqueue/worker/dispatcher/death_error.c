@@ -38,11 +38,10 @@ static const char *signal_name(int number)
 void jobq__death_describe_exit(const jobq__slot *slot, char *out, size_t size)
 {
     int status = atomic_load(&slot->wait_status);
-    uint32_t n = atomic_load(&slot->fatal_n);
+    const uint32_t fatal_length = atomic_load(&slot->fatal_n);
 
-    if (n > 0)
-        snprintf(out, size, "%.*s", (int)(n < JOBQ__FATAL_SIZE ? n : JOBQ__FATAL_SIZE),
-                 slot->fatal);
+    if (fatal_length > 0)
+        snprintf(out, size, "%.*s", (int)jobq__min(fatal_length, JOBQ__FATAL_SIZE), slot->fatal);
     else if (WIFSIGNALED(status))
         snprintf(out, size, "killed by signal %d (%s)%s", WTERMSIG(status),
                  signal_name(WTERMSIG(status)), WCOREDUMP(status) ? ", core dumped" : "");
@@ -79,20 +78,24 @@ static void append_location(const jobq_trace *trace, char *text, size_t size)
                      trace->location);
 }
 
-/* Sets the job's error to the one that its handler saved in the slot, or else to `error`. The saved
- * one is not copied, because the slot is cleared only after the outcome is stored. */
+/* A handler that called fail() before it died has saved its own error in the slot. That one takes
+ * precedence over `error`. It is not copied, because the slot is cleared only after the outcome is
+ * stored. */
 static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
                       const jobq__job_error *error)
 {
     const uint32_t n = atomic_load(&slot->recorded_error_n);
+    const bool was_saved_by_this_job =
+        atomic_load(&slot->recorded_error_delivery) == inflight->delivery->number;
 
-    if (atomic_load(&slot->recorded_error_delivery) == inflight->delivery->number &&
-        n <= sizeof(slot->recorded_error))
+    if (was_saved_by_this_job && n <= sizeof(slot->recorded_error))
         inflight->job_error = jobq__slice(slot->recorded_error, n);
     else
         jobq__inflight_set_error(inflight, error);
 }
 
+/* `inflight` is the job. `run_in_step` is NULL unless it died in a step, a named part of a handler
+ * with its own timeout. The error then gives that step's name and timeout. */
 void jobq__death_set_error(jobq__inflight *inflight, jobq_outcome outcome, const jobq__slot *slot,
                            const jobq__run *run_in_step, int64_t max_memory_mb)
 {
@@ -101,7 +104,7 @@ void jobq__death_set_error(jobq__inflight *inflight, jobq_outcome outcome, const
     jobq__job_error error = {0};
     bool was_killed;
 
-    if (run_in_step) { /* a step is a named part of a handler, with its own timeout */
+    if (run_in_step) {
         timeout_ms = run_in_step->step_timeout_ms;
         error.where =
             jobq__slice(run_in_step->running_step,

@@ -155,8 +155,10 @@ static bool run_iteration(dispatcher_state *dispatcher)
     jobq__seen_requests seen;
     jobq__actions actions;
 
+    /* If a request to stop or pause arrives after this point, the wait below returns at once. */
     seen.stop = atomic_load(&scheduler->control_block->stop);
     seen.paused = atomic_load(&scheduler->control_block->paused);
+
     collect_changes(dispatcher);
     dispatch_to_children(scheduler);
     jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
@@ -169,6 +171,7 @@ static bool run_iteration(dispatcher_state *dispatcher)
     jobq__results_release(scheduler); /* frees the shared memory of the stored results */
     publish_state(scheduler);
 
+    /* Without a master, the dispatcher has only a few seconds to store the last outcomes. */
     if (actions.finished || (master->died && scheduler->now_ms >= master->exit_at_ms))
         return true;
     jobq__logger_tick(scheduler->logger, scheduler->now_ms);

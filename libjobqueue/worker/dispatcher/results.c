@@ -25,31 +25,25 @@ static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__infl
     return ended_mono_ms;
 }
 
-/* Points inflight->result_data at the handler's return value. A small value follows the error in
- * the message's body. A large one is in the child's overflow buffer. If that buffer no longer
- * belongs to this delivery, the value has already been stored and is skipped. */
-static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
-                          const jobq__result_message *message, size_t body_n)
+/* A return value that is too large for the ring is in the child's overflow buffer. This points
+ * inflight->result_data at it. */
+static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                const jobq__result_message *message)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
     const uint32_t i = inflight->delivery->slot;
 
-    if (message->result_n == 0)
+    if (atomic_load(&scheduler->children[i].slot->large_result_owner) != message->delivery_number)
+        return; /* the value has already been stored, and the buffer released */
+    if (message->result_n > shared->result_buffer_size)
         return;
-    if (!message->result_in_overflow) {
-        if ((uint64_t)message->job_error_n + message->result_n <= body_n)
-            inflight->result_data =
-                jobq__slice((const char *)(message + 1) + message->job_error_n, message->result_n);
-    } else if (atomic_load(&scheduler->children[i].slot->large_result_owner) ==
-                   message->delivery_number &&
-               message->result_n <= shared->result_buffer_size) {
-        inflight->result_data = jobq__slice(jobq__slot_result_buffer(shared, i), message->result_n);
-        inflight->result_in_overflow = true;
-    }
+    inflight->result_data = jobq__slice(jobq__slot_result_buffer(shared, i), message->result_n);
+    inflight->result_in_overflow = true;
 }
 
 /* Copies what the child has reported into `inflight`. The message is followed by a body of `body_n`
- * bytes: the job's error, its return value and its log, in that order. */
+ * bytes: the job's error, its return value and its log, in that order. A part whose length (*_n) is
+ * impossible is ignored. */
 static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflight,
                         const jobq__result_message *message, size_t body_n)
 {
@@ -77,7 +71,13 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
 
         jobq__inflight_set_log(inflight, (jobq__job_log){text, message->log_dropped});
     }
-    locate_result(scheduler, inflight, message, body_n);
+
+    if (message->result_n == 0)
+        return;
+    if (message->result_in_overflow)
+        locate_large_result(scheduler, inflight, message);
+    else if ((uint64_t)message->job_error_n + message->result_n <= body_n)
+        inflight->result_data = jobq__slice(body + message->job_error_n, message->result_n);
 }
 
 /* Applies a result message of n bytes, and ends the job unless that must wait for the child's
@@ -104,7 +104,7 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
-    jobq__results_count_unsettled(child, inflight);
+    jobq__results_count_unsettled(child, inflight); /* "unsettled" until the outcome is stored */
 
     /* The option `rest` makes a child pause after each job. */
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
@@ -175,10 +175,11 @@ void jobq__results_release(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (child->unsettled > 0 ||
-            child->result_read_position ==
-                atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
+        if (child->unsettled > 0)
             continue;
+        if (child->result_read_position ==
+            atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
+            continue; /* nothing has been read since the last release */
         jobq__ring_release(&child->slot->results, child->result_read_position);
         jobq__slot_wake(child->slot); /* the child may be waiting for space */
     }

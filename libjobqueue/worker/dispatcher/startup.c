@@ -14,29 +14,40 @@
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/scheduler.h"
 
-/* Returns the lower of `fd` and `best` (-1 for none yet), but ignores an `fd` below `from`. */
-static int min_fd(int fd, int from, int best)
+/* A search for the lowest descriptor that is at least `from`. */
+typedef struct {
+    int from;
+    int lowest; /* -1 until one is found */
+} fd_search;
+
+static void add_candidate(fd_search *search, int fd)
 {
-    return fd >= from && (best < 0 || fd < best) ? fd : best;
+    if (fd >= search->from && (search->lowest < 0 || fd < search->lowest))
+        search->lowest = fd;
 }
 
-/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. It needs its log, its
+ * own wakeup pipe, and the write ends ([1]) of the pipes that wake the other processes. */
 static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS], int from)
 {
     const jobq__shared *shared = &worker->shared;
-    int best = min_fd(shared->dispatcher_wakeup[0], from, -1);
+    fd_search search = {.from = from, .lowest = -1};
 
-    best = min_fd(shared->dispatcher_wakeup[1], from, best);
-    best = min_fd(shared->master_wakeup[1], from, best);
-    best = min_fd(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
+    if (worker->sink.kind == JOBQ__SINK_FD)
+        add_candidate(&search, worker->sink.fd);
     for (int i = 0; i < JOBQ__PIPE_ENDS; i++)
-        best = min_fd(log_pipes[i], from, best);
+        add_candidate(&search, log_pipes[i]);
+
+    add_candidate(&search, shared->dispatcher_wakeup[0]);
+    add_candidate(&search, shared->dispatcher_wakeup[1]);
+    add_candidate(&search, shared->master_wakeup[1]);
     for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
-        best = min_fd(shared->slot_wakeups[i][1], from, best);
-    return best;
+        add_candidate(&search, shared->slot_wakeups[i][1]);
+    return search.lowest;
 }
 
-/* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
+/* Closes the gaps between the needed descriptors, so that the application's sockets and files are
+ * not kept open. If 5 and 9 are needed, it closes 3-4, 6-8, and everything from 10. */
 static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS])
 {
     unsigned from = STDERR_FILENO + 1;
@@ -49,6 +60,8 @@ static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[J
     jobq__os_close_range(from, ~0U);
 }
 
+/* Each child has a slot of shared memory, with a ring buffer for its results. Reading starts at the
+ * ring's tail, so that a restarted dispatcher sees the results that may not have been stored. */
 static int init_children(jobq__scheduler *scheduler)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
@@ -77,7 +90,8 @@ jobq__scheduler *jobq__dispatcher_set_up(jobq_worker *worker, bool restarted,
                             &scheduler) < 0 ||
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
-    jobq__logger_relay(scheduler->logger, log_pipes);
+
+    jobq__logger_relay(scheduler->logger, log_pipes);  /* log through the master, its parent */
     scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
     /* Make due delayed jobs ready before the first fetch. */
     scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;

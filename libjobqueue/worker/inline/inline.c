@@ -9,6 +9,8 @@
  * 2. otherwise starts and returns a job, if one has been fetched;
  * 3. otherwise runs the scheduler, which stores outcomes and fetches or waits, and goes back to 1.
  *
+ * Its result, a JOBQ_STEP_* value or `step`, tells the binding what to do next.
+ *
  * The scheduler stands still during a job, so the lease is first extended to cover the job's
  * timeout. Its `control_block` says whether the worker is stopping or paused.
  */
@@ -113,13 +115,14 @@ static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
     const jobq__buf *bytes = &state->scheduler->events->first->bytes;
-    const int rc = bytes->failed ? 0
-                                 : jobq__decode_event((const void *)bytes->p, &state->event_payload,
-                                                      &state->event_job, &state->event);
+    int step = 0;
 
+    if (!bytes->failed)
+        step = jobq__decode_event((const void *)bytes->p, &state->event_payload, &state->event_job,
+                                  &state->event);
     jobq__event_queue_drop(state->scheduler);
     *event_out = &state->event;
-    return rc < 0 ? 0 : rc;
+    return step < 0 ? 0 : step;
 }
 
 static void drop_queued_events(jobq__scheduler *scheduler)
@@ -133,19 +136,20 @@ static void drop_queued_events(jobq__scheduler *scheduler)
 static void stop_if_over_memory_limit(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
-    int64_t limit_mb = scheduler->settings->recycle_memory_mb, kb;
+    const int64_t limit_kb = scheduler->settings->recycle_memory_mb * 1024;
+    int64_t growth_kb;
 
-    if (limit_mb == 0 || scheduler->control->single_job)
+    if (limit_kb == 0 || scheduler->control->single_job)
         return;
-    jobq__memory_start(&state->memory, limit_mb * 1024); /* acts only once, before the first job */
+    jobq__memory_start(&state->memory, limit_kb); /* the first call measures the initial size */
     if (scheduler->jobs->ended.count == 0)
         return; /* memory is checked only after a job */
-    kb = jobq__memory_check(&state->memory, limit_mb * 1024);
-    if (kb <= limit_mb * 1024)
+    growth_kb = jobq__memory_check(&state->memory, limit_kb);
+    if (growth_kb <= limit_kb)
         return;
     /* A worker that was already stopping keeps its exit code. */
     if (jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MEMORY,
-                                 (kb + 1023) / 1024))
+                                 (growth_kb + 1023) / 1024))
         jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
 }
 
@@ -198,9 +202,11 @@ static void wait_for_work(struct jobq__inline *state, const jobq__actions *actio
 {
     jobq__scheduler *scheduler = state->scheduler;
     const int64_t notify_in_ms = state->notify_at_ms - scheduler->now_ms;
-    const bool notify_first = notify_in_ms < actions->wait_ms && notify_in_ms >= 0;
-    const int64_t wait_ms = jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms,
-                                               notify_first ? notify_in_ms : actions->wait_ms);
+    int64_t wait_ms = actions->wait_ms;
+
+    if (notify_in_ms >= 0 && notify_in_ms < wait_ms)
+        wait_ms = notify_in_ms;
+    wait_ms = jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms, wait_ms);
 
     jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     if (wait_ms == 0)
@@ -248,21 +254,28 @@ static bool may_start_job(const struct jobq__inline *state)
            !jobq__outage_is_backing_off(scheduler);
 }
 
-/* Returns JOBQ_STEP_EVENT if a `looping` or `idle` event is due, otherwise 0. */
+static bool is_idle(const jobq__scheduler *scheduler)
+{
+    return scheduler->jobs->prefetched.count == 0 &&
+           jobq__policy_queues_are_empty(&scheduler->input) &&
+           scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+}
+
+/* Returns JOBQ_STEP_EVENT if one of the loop's own events is due, otherwise 0. These are `looping`,
+ * before a job or on a timer, and `idle`. */
 static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    const jobq__policy_input *input = &state->scheduler->input;
     const int64_t now_ms = jobq__clock_mono_ms();
-    int rc =
-        may_start_job(state) ? jobq__loop_before_job(worker, &state->event, now_ms, event_out) : 0;
+    int step = 0;
 
-    if (rc == 0)
-        rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
-    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 &&
-        jobq__policy_queues_are_empty(input) && input->control.stop == JOBQ__SHUTDOWN_NONE)
-        rc = jobq__loop_idle(worker, &state->event, event_out);
-    return rc;
+    if (may_start_job(state))
+        step = jobq__loop_before_job(worker, &state->event, now_ms, event_out);
+    if (step == 0)
+        step = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
+    if (step == 0 && is_idle(state->scheduler))
+        step = jobq__loop_idle(worker, &state->event, event_out);
+    return step;
 }
 
 /* Applications initialize the process in a listener of `child.started`. After that listener has

@@ -67,6 +67,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 {
     struct jobq__inline *state = worker->inline_state;
     jobq__scheduler *scheduler = state->scheduler;
+    const int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
 
     jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
@@ -74,10 +75,8 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__usage_begin(&state->meter, state->started_us);
 
     state->timer.timeout_received = state->timer.stop_received = false;
-    state->timer.timeout_at_ms =
-        inflight->delivery->policy.timeout_ms > 0
-            ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
-            : 0;
+    state->timer.timeout_at_ms = timeout_ms > 0 ? state->started_us / 1000 + timeout_ms : 0;
+    /* The caller has just renewed the lease to cover this deadline. */
     state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
     jobq__inline_ensure_heartbeat(state, inflight->delivery);
     jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
@@ -88,7 +87,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     worker->job.ops = &jobq__inline_job_ops;
     worker->job.owner = worker;
     worker->job.started_mono_ms = state->started_us / 1000;
-    /* Another thread may have requested a stop just now. */
+    /* Another thread may have requested a stop just now, which limits the time that the job has. */
     if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         jobq__inline_begin_drain(state);
 }
@@ -101,6 +100,7 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 
     if (jobq__worker_is_forked(worker)) /* the handler has forked, and this is the copy */
         return;
+    /* The job has broken a database connection, or was cut short by a timeout or a forced stop. */
     worker->interrupted = worker->abandoned_connection || jobq__worker_needs_restart(&worker->job);
     if (worker->interrupted)
         jobq__inline_stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
@@ -119,8 +119,8 @@ static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__policy policy;
 
     jobq__jobs_unassign(scheduler, inflight);
-    jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
-                      0);
+    jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf,
+                      /* header */ NULL, /* deadline_base_ms */ 0);
     jobq__accept_resolved(scheduler, inflight->delivery, &policy);
 }
 
@@ -146,7 +146,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
 {
     jobq__scheduler *scheduler = state->scheduler;
     jobq__inflight *inflight = state->current;
-    char log[JOBQ__JOB_LOG_MAX];
+    char log_buffer[JOBQ__JOB_LOG_MAX];
 
     jobq__inline_timer_set(&state->timer, 0);
     /* A job that has asked to resume later has the outcome SUSPENDED even if its handler then
@@ -163,7 +163,8 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     }
 
     inflight->delay_ms = delay_ms;
-    jobq__inflight_set_log(inflight, jobq__log_ring_read(scheduler->worker->job.own_log, log));
+    jobq__inflight_set_log(inflight,
+                           jobq__log_ring_read(scheduler->worker->job.own_log, log_buffer));
     if (jobq__outcome_was_started(outcome)) {
         record_run_metrics(state, inflight);
         schedule_rest(scheduler, inflight);
@@ -191,20 +192,22 @@ int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
     struct jobq__inline *state = worker->inline_state;
-    int rc = check_current(job);
+    const int rc = check_current(job); /* fails if the job has already ended */
 
     if (rc < 0)
         return rc;
-    jobq__stdio_guard_restore(&worker->stdio);
+    jobq__stdio_guard_restore(&worker->stdio); /* in case the handler closed stdout or stderr */
     state->current->delivery->cause = job->cause;
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
-    /* A result is only worth storing if the done job is kept. If memory runs out for a revision,
-     * the attempt is repeated instead. */
-    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
+
+    /* A result is only worth storing if the done job is kept. */
+    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         attach_result(state, job);
-    else if (jobq__job_revision(job, outcome).p && !attach_revision(state->current, job))
-        outcome = JOBQ_OUTCOME_STOPPED; /* requeues the job without using a try */
+    } else if (jobq__job_revision(job, outcome).p) {
+        if (!attach_revision(state->current, job))
+            outcome = JOBQ_OUTCOME_STOPPED; /* repeats the attempt without using a try */
+    }
     jobq__inline_end_current(state, outcome, delay_ms);
     return 0;
 }

@@ -5,6 +5,9 @@
  *
  * The worker's loop cannot run during a handler, so these functions call the store and look for
  * signals themselves. They do so through the scheduler, whose record of the job is state->current.
+ *
+ * The application may still hold a job after it has ended. state->current is NULL between jobs, and
+ * state_of(job) is NULL once the worker has finished. check_current() returns an error for both.
  */
 #include "util/clock.h"
 #include "util/error.h"
@@ -23,7 +26,7 @@ static bool is_lease_lost(const jobq_job *job)
            (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
 }
 
-/* Renews the lease and looks for a cancellation. The renewal may reveal that the lease is lost. */
+/* Renews the lease and looks for a cancellation. */
 static int extend_job(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -31,10 +34,12 @@ static int extend_job(jobq_job *job)
 
     if (rc < 0)
         return rc;
-    if (!is_lease_lost(job))
-        rc = jobq__heartbeat_send(
-            state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
     if (is_lease_lost(job))
+        return jobq__job_lease_lost_error(job);
+
+    rc = jobq__heartbeat_send(state->scheduler, jobq__inline_lease(state->scheduler, &job->policy),
+                              state->current);
+    if (is_lease_lost(job)) /* the renewal has just revealed it */
         return jobq__job_lease_lost_error(job);
     if (rc == 0) {
         state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
@@ -55,11 +60,11 @@ static void poll_cancellation(const struct jobq__inline *state)
 static bool is_job_cancelled(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
-    const jobq__inflight *inflight = state ? state->current : NULL;
 
-    if (inflight)
-        poll_cancellation(state);
-    return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
+    if (!state || !state->current)
+        return false;
+    poll_cancellation(state);
+    return state->current->cancel != JOBQ_CANCEL_NONE;
 }
 
 /* Stores the job's progress. Of the store's errors, only a lost lease is reported to the
@@ -127,6 +132,8 @@ static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
            (state->timer.stop_at_ms > 0 && now_ms >= state->timer.stop_at_ms);
 }
 
+/* Sets the worker's exit code. If the shutdown is not a hard one, the job has used up the time that
+ * it had to finish (the option `drain`), which is counted in the statistics. */
 static void record_interruption_by_shutdown(const struct jobq__inline *state)
 {
     if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
@@ -162,7 +169,7 @@ static int receive_interrupt(jobq_job *job)
 }
 
 /* Returns how the job has been interrupted so far, without consuming an interrupt. */
-static int get_interruption(const jobq_job *job)
+static int peek_interrupt(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
 
@@ -175,10 +182,10 @@ static int get_interruption(const jobq_job *job)
     /* Past the deadline, the job counts as timed out even if it never received the interrupt
      * through receive_interrupt, because the timer's signal may still have aborted a system call
      * in the handler. */
-    return state->timer.exists && state->timer.timeout_at_ms > 0 &&
-                   jobq__clock_mono_ms() >= state->timer.timeout_at_ms
-               ? JOBQ_INTERRUPT_TIMEOUT
-               : JOBQ_INTERRUPT_NONE;
+    if (state->timer.exists && state->timer.timeout_at_ms > 0 &&
+        jobq__clock_mono_ms() >= state->timer.timeout_at_ms)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    return JOBQ_INTERRUPT_NONE;
 }
 
 /* ---- restarting the timeout after a step ----------------------------------------------------- */
@@ -228,7 +235,7 @@ const jobq__job_ops jobq__inline_job_ops = {
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
-    .peek_interrupt = get_interruption,
+    .peek_interrupt = peek_interrupt,
     .progress = report_progress,
     .acquire_store = acquire_store,
     .release_store = release_store,

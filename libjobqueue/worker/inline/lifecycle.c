@@ -25,7 +25,7 @@
 static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
 {
     if (!worker->callbacks.interrupt)
-        return;
+        return; /* the language binding cannot interrupt its handlers */
     jobq__signals_inline(worker->callbacks.interrupt, worker->callbacks.user_data);
     state->timer.exists = jobq__os_timer_create(&state->timer.os_timer, SIGURG);
 }
@@ -36,14 +36,15 @@ static int create_scheduler(jobq_worker *worker, bool single_job)
     int rc = jobq__scheduler_new(worker, state->deliveries, JOBQ__INLINE_MAX_INFLIGHT,
                                  &state->scheduler);
 
-    if (rc == 0)
-        state->scheduler->control->single_job = single_job;
-    if (rc == 0 && !single_job) {
-        /* Make due delayed jobs ready before the first fetch. */
-        state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
-        rc = jobq__logger_new(worker, &state->scheduler->logger);
-    }
-    return rc;
+    if (rc != 0)
+        return rc;
+    state->scheduler->control->single_job = single_job;
+    if (single_job)
+        return 0; /* the logger stays NULL, with which the logging functions do nothing */
+
+    /* Make due delayed jobs ready before the first fetch. */
+    state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
+    return jobq__logger_new(worker, &state->scheduler->logger);
 }
 
 static void free_inline(jobq_worker *worker)
@@ -85,7 +86,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
         return rc;
     }
 
-    if (!single_job)
+    if (!single_job) /* only a long-running worker reports to systemd */
         jobq__notify_begin(&worker->inline_state->notifier,
                            worker->inline_state->scheduler->now_ms);
     jobq__stdio_guard_init(&worker->stdio);

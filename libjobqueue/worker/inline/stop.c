@@ -22,6 +22,7 @@ void jobq__inline_begin_drain(struct jobq__inline *state)
     jobq__ready_set(state->scheduler->worker, false);
     if (drain_ms > 0 && state->timer.stop_at_ms == 0) {
         state->timer.stop_at_ms = jobq__clock_mono_ms() + drain_ms;
+        /* Between jobs the timer stays off (0), because there is nothing to interrupt. */
         jobq__inline_timer_set(&state->timer,
                                state->current ? jobq__inline_timer_due_ms(&state->timer) : 0);
     }
@@ -30,10 +31,13 @@ void jobq__inline_begin_drain(struct jobq__inline *state)
 /* The first stop signal lets the job finish. A later SIGTERM or SIGINT interrupts it. */
 static void request_stop(struct jobq__inline *state, int signal_number)
 {
-    jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number,
-                                       /* is_first */ state->stop_signals++ == 0);
-    if (state->stop_signals == 1)
-        jobq__logger_draining(state->scheduler->logger, state->current != NULL);
+    const bool is_first = state->stop_signals == 0;
+    const uint32_t running_jobs = state->current ? 1 : 0;
+
+    state->stop_signals++;
+    jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number, is_first);
+    if (is_first)
+        jobq__logger_draining(state->scheduler->logger, running_jobs);
 }
 
 static void log_status(const struct jobq__inline *state)
@@ -83,23 +87,20 @@ void jobq__inline_stop(jobq_worker *worker)
         return;
     }
     jobq__signals_wake();
-    if (state->scheduler->settings->drain_ms > 0)
+    if (state->scheduler->settings->drain_ms > 0) /* with 0, there is no time limit to start */
         jobq__inline_timer_set(&state->timer, JOBQ__DUE_NOW);
 }
 
-/* Stops the worker because the application's state can no longer be trusted.
- *
- * An interrupted job may have left a transaction open that locks the store. Its outcome then cannot
- * be written while this process lives. A worker that stops by itself would retry that write
- * forever. stop_requested treats the stop like an operator's, which gives up after one lease
- * period. */
+/* Stops the worker because the application's state can no longer be trusted. */
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
 
     jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
+    /* The job may have left a transaction open, whose locks keep its outcome from being stored.
+     * With this flag, the worker gives up after one lease period instead of retrying forever. */
     atomic_store(&control_block->stop_requested, 1);
-    jobq__control_block_set_interrupted(control_block);
+    jobq__control_block_set_interrupted(control_block); /* sets the exit code */
 }
 
 /* Stops the worker because a database connection of the application is no longer usable. */

@@ -15,12 +15,14 @@
 
 #include "util/str.h"
 
+/* `number` goes into the message of the reason. Returns true if this call raised the level. */
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number)
 {
     uint32_t none = JOBQ__STOP_NONE, current = atomic_load(&control_block->stop);
 
-    /* An explicit request is noted even if another reason, such as max_jobs, came first. */
+    /* An explicit request is noted even if another reason came first. For example, a SIGTERM during
+     * a restart means that no new worker is to take over. */
     if (reason == JOBQ__STOP_SIGNAL || reason == JOBQ__STOP_COMMAND)
         atomic_store(&control_block->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
@@ -57,6 +59,7 @@ void jobq__control_block_begin_recycle(jobq__control_block *control_block)
     atomic_fetch_or(&control_block->paused, JOBQ__PAUSED_FOR_RECYCLE);
 }
 
+/* Sets the exit code of a worker that has interrupted a job. */
 void jobq__control_block_set_interrupted(jobq__control_block *control_block)
 {
     /* The exit code is that of Ctrl-C if a second signal forced the stop and one of the signals was
@@ -89,19 +92,20 @@ void jobq__control_block_stop_message(const jobq__control_block *control_block, 
     const char *detail = reason == JOBQ__STOP_EMPTY ? control_block->stop_detail : "";
     const char *number_at = strstr(format, "%lld");
     const char *unit, *plural_at;
+    int prefix_length;
 
     if (!number_at) {
         snprintf(out, size, "%s%s", format, detail);
         return;
     }
 
+    /* In the example, the prefix is "ran ", and the unit is " job". */
+    prefix_length = (int)(number_at - format);
     unit = number_at + strlen("%lld");
     plural_at = strstr(unit, "%s");
     if (plural_at)
-        snprintf(out, size, "%.*s%lld%.*s%s%s", (int)(number_at - format), format,
-                 (long long)number, (int)(plural_at - unit), unit, jobq__plural(number),
-                 plural_at + strlen("%s"));
+        snprintf(out, size, "%.*s%lld%.*s%s%s", prefix_length, format, (long long)number,
+                 (int)(plural_at - unit), unit, jobq__plural(number), plural_at + strlen("%s"));
     else
-        snprintf(out, size, "%.*s%lld%s", (int)(number_at - format), format, (long long)number,
-                 unit);
+        snprintf(out, size, "%.*s%lld%s", prefix_length, format, (long long)number, unit);
 }

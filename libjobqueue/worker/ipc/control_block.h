@@ -84,8 +84,8 @@ typedef struct {
     /* Stopping and pausing, written by any process. */
 
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_*; it only increases */
-    /* 1 if a signal, an operator or stop() asked for the stop. It stays 0 if the worker stops by
-     * itself, for example at max_jobs. */
+    /* 1 if a signal, an operator or stop() asked for the stop, and 0 at a limit such as max_jobs.
+     * With 1, the worker does not wait forever for the store, and no new worker takes over. */
     jobq__atomic_u32 stop_requested;
     /* A second stop signal interrupts the running jobs. If one of the signals was SIGINT, the
      * worker then exits with the code of Ctrl-C. */
@@ -134,7 +134,7 @@ typedef struct {
      * database is down (common/loop_events.c). */
     struct {
         jobq__atomic_i64 since_ms;   /* when the outage began, or 0 without an outage */
-        jobq__atomic_i64 min_end_ms; /* the outage lasts at least until then */
+        jobq__atomic_i64 min_end_ms; /* a success before this time does not end the outage */
         jobq__atomic_u32 unlogged;   /* `cause` is complete and has yet to be logged */
         char cause[512];
     } app_outage;
@@ -150,6 +150,9 @@ typedef struct {
     /* Set while the master sleeps for longer than its usual tick. A child that needs its attention,
      * for example to enforce a job's timeout, clears this and wakes the master. */
     jobq__atomic_u32 master_sleeping;
+
+    /* Set when the worker starts. */
+
     char worker_id[JOBQ__WORKER_ID_SIZE];
     uint32_t slot_count; /* the number of per-child areas in shared memory (shm.h) */
 } jobq__control_block;

@@ -25,36 +25,46 @@ enum {
     JOBQ__WRITE_AHEAD_RATE = 4   /* report the start to its rate limit */
 };
 
-/* One reserved job. After a crash, the next dispatcher continues from these entries. The
- * fields without a comment are as in jobq__job_message (messages.h). */
+/* One reserved job. After a crash, the next dispatcher continues from these entries. */
 typedef struct {
+    /* Where the job is. */
     jobq__atomic_u32 state; /* JOBQ__DELIVERY_*; written after the other fields */
-    uint32_t slot;          /* valid when ASSIGNED */
-    uint64_t number;        /* the delivery number */
-    jobq_lease_token token;
-    jobq_counters counters;
-    jobq__policy policy;
-    int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
-    int64_t waited_ms; /* how long the job had been ready when it was delivered */
-    int32_t version;
-    int32_t handler; /* index of the registered handler, or -1 */
-    uint8_t priority;
-    uint8_t is_hook_job;  /* it runs a dead job's `failed` callback */
-    uint8_t write_ahead;  /* JOBQ__WRITE_AHEAD_* */
-    uint8_t admission;    /* JOBQ_ADMISSION_*: how it counts against limits */
-    bool was_rescued;     /* its previous worker died */
-    bool is_coordinated;  /* its outcome may affect a limit, a chain or a batch */
-    bool in_step;         /* the attempt ended inside a step */
-    jobq__cause cause;    /* details of why the attempt ended */
-    uint16_t concurrency; /* the handler's limit per child */
+    uint32_t slot;          /* the index of its child; valid when ASSIGNED */
+    uint64_t number;        /* the serial number by which the worker's processes refer to it */
 
+    /* The job as it was fetched. */
+    jobq_lease_token token; /* proves to the store that the job is still reserved */
+    jobq_counters counters; /* its deliveries, failures and so on */
+    jobq__policy policy;    /* its options: tries, timeout, backoff and so on */
+    int64_t fence;          /* its fencing token, which increases with each delivery */
+    int64_t enqueued_at_ms;
+    int64_t deadline_base_ms; /* deadlines count from here: the push, manual retry or replacement */
+    int64_t delivered_at_ms, delivered_mono_ms; /* by the store's clock and the monotonic clock */
+    int64_t waited_ms; /* how long the job had been ready when it was delivered */
+    int32_t version;   /* with the name, it selects the handler */
+    int32_t handler;   /* index of the registered handler, or -1 */
+    uint8_t priority;
+    uint8_t is_hook_job; /* it runs a dead job's `failed` callback */
+    uint8_t write_ahead; /* JOBQ__WRITE_AHEAD_* */
+    uint8_t admission;   /* JOBQ_ADMISSION_*: how it counts against rate and concurrency limits */
+    bool was_rescued;    /* its previous worker died */
+    bool is_coordinated; /* its outcome may affect a limit, a chain or a batch */
+
+    /* Valid once the attempt has ended. */
+    bool in_step;      /* it ended inside a step, a named part of the handler */
+    jobq__cause cause; /* details of why it ended */
+
+    uint16_t concurrency; /* how many jobs its child may run at once; 1 = only this one */
+
+    /* Valid when POSTPONED: what the child has reported, kept for the next try to store it. */
     struct {
         jobq_outcome outcome;
-        int64_t delay_ms, ran_us;
-        bool has_done_statement;
-    } postponed; /* when POSTPONED: the parts of the result message that are still needed */
+        int64_t delay_ms;        /* the requested delay before the next attempt; -1 = none */
+        int64_t ran_us;          /* handler time; -1 = it never started */
+        bool has_done_statement; /* the application's own transaction may have completed the job */
+    } postponed;
 
-    uint16_t queue_n, name_n;
+    uint16_t queue_n, name_n; /* the lengths of `queue` and `name` */
     char id[JOBQ_ID_SIZE], queue[131], name[256];
 } jobq__delivery;
 

@@ -16,15 +16,17 @@
  *
  * Both processes use compare-and-swap, so a job is never both started and taken back. */
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
-/* That state is in the slot's states[delivery number % JOBQ__SLOT_CAPACITY]. Later jobs reuse the
- * element, so it also names its job: it is delivery number << JOBQ__STATE_BITS | state. */
+
+/* Later jobs reuse the elements of the slot's array, so each element also names its job:
+ *
+ *   states[number % JOBQ__SLOT_CAPACITY] = number << JOBQ__STATE_BITS | state */
 enum { JOBQ__STATE_BITS = 2 };
 
-/* "Marks" are flags that the dispatcher sets on a running job. An entry of the slot's `marks` holds
- * delivery number << 3 | flags.
+/* "Marks" are flags that the dispatcher sets on a running job. The slot's array `marks` holds them
+ * in the same way, in three bits.
  * - LOST: the job's lease was lost.
  * - CANCELLED: the job was cancelled.
- * - HARD_CANCEL: it was cancelled with the option `hard`, so the master must interrupt it. */
+ * - HARD_CANCEL: it was cancelled with the option `hard`, so its handler is interrupted. */
 enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
 
 /* Builds an element of a slot's `states`. */
@@ -40,7 +42,7 @@ bool jobq__slot_revoke(jobq__slot *slot, uint64_t number);
 void jobq__slot_end(jobq__slot *slot, uint64_t number); /* child: RUNNING -> ENDED */
 /* Returns JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED or JOBQ__REVOKED. */
 unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number);
-/* Whether the delivery has been published in `states`, and its entry has not been reused. */
+/* Whether `states` has this job: it was sent to the slot, and no later job has replaced it. */
 bool jobq__slot_has_delivery(const jobq__slot *slot, uint64_t number);
 /* These set and test a JOBQ__MARK_* flag. Only the dispatcher may set one. */
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark);

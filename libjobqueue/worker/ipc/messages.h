@@ -13,11 +13,14 @@
 
 #include "core/job/job.h"
 
-/* A message is one of the two structs below, followed by strings. The fields named *_n are the
- * lengths of those strings, in the same order. */
 enum { JOBQ__MSG_JOB = 1, JOBQ__MSG_EVENT = 2 };
 
-/* From the dispatcher to a child: a job to run, or an event for the application's listeners. */
+/* From the dispatcher to a child: a job to run, or an event for the application's listeners. The
+ * struct is followed by these strings, whose lengths are in the fields named *_n:
+ *
+ *     id | queue | name | header | event | data | body | dead_job
+ *
+ * The header holds the options of the push, and the body holds the payload. */
 typedef struct {
     uint32_t kind;   /* JOBQ__MSG_* */
     int32_t version; /* the job's option `version` */
@@ -33,6 +36,7 @@ typedef struct {
     uint8_t priority;
     uint8_t body_in_overflow; /* the body is in the slot's overflow buffer */
     uint16_t concurrency;     /* maximum jobs in the child; 1 = exclusive */
+
     uint32_t id_n, queue_n, name_n, header_n;
     uint32_t event_n, data_n; /* the lengths of an event's name and fields (common/event.c) */
     uint64_t body_n;
@@ -41,7 +45,9 @@ typedef struct {
     uint64_t dead_job_n;
 } jobq__job_message;
 
-/* From a child to the dispatcher: how a job has ended. */
+/* From a child to the dispatcher: how a job has ended. The struct is followed by:
+ *
+ *     job_error | result | log */
 typedef struct {
     uint64_t delivery_number;
     uint32_t outcome;     /* jobq_outcome */

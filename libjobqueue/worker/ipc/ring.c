@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lock-free ring buffer with one producer and one consumer (see ring.h). Each message has an
- * eight-byte header. If a message does not fit before the end of the buffer, a WRAP marker sends
- * the reader back to the start.
+ * eight-byte header with its length. If a message does not fit before the end of the buffer, a
+ * header with the value WRAP sends the reader back to the start.
  *
- * `head` and `tail` count all bytes ever written and freed. The size is a power of two, so `offset
- * & (size - 1)` is the position in the buffer. A header holds the length, or WRAP.
+ * A cursor, such as `head` (the writer's) or `tail` (the reader's), counts bytes and never wraps.
+ * The size is a power of two, so `cursor & (size - 1)` is its position in the buffer. With a size
+ * of 64, a tail of 56 and a head of 80, 24 bytes are in use and the next write is at position 16.
+ *
+ * The ring is in shared memory and so holds no pointer. Its buffer starts at base + ring->offset.
  */
 #include "worker/ipc/ring.h"
 
@@ -18,9 +21,9 @@ static uint64_t padded_size(size_t n)
     return HEADER_SIZE + (((uint64_t)n + 7) & ~(uint64_t)7);
 }
 
-static char *data_at(const jobq__ring *ring, char *base, uint64_t offset)
+static char *data_at(const jobq__ring *ring, char *base, uint64_t cursor)
 {
-    return base + ring->offset + (offset & (ring->size - 1));
+    return base + ring->offset + (cursor & (ring->size - 1));
 }
 
 /* Returns the bytes to leave unused at the end of the buffer, so that `need` bytes are
@@ -58,23 +61,27 @@ const void *jobq__ring_peek(const jobq__ring *ring, const char *base, uint64_t *
                             size_t *n_out)
 {
     uint64_t head = atomic_load_explicit(&ring->head, memory_order_acquire);
-    uint64_t offset = *cursor, position = offset & (ring->size - 1);
+    uint64_t start = *cursor;
+    uint64_t position = start & (ring->size - 1);
     const char *data = base + ring->offset;
     uint32_t n;
 
-    if (offset == head || head - offset > ring->size)
-        return NULL;
+    if (start == head || head - start > ring->size)
+        return NULL; /* there is no message, or the cursors are corrupt */
     n = *(const uint32_t *)(const void *)(data + position);
     if (n == WRAP) {
-        offset += ring->size - position;
+        start += ring->size - position;
         position = 0;
         n = *(const uint32_t *)(const void *)data;
     }
-    /* A handler may have corrupted the ring. Treat an invalid length as the end. */
-    if (head - offset > ring->size || padded_size(n) > ring->size - position ||
-        padded_size(n) > head - offset)
-        return NULL;
-    *cursor = offset + padded_size(n);
+
+    /* A faulty job handler may have overwritten the ring. An invalid header counts as the end. */
+    if (head - start > ring->size)
+        return NULL; /* WRAP has led past the head */
+    if (padded_size(n) > ring->size - position || padded_size(n) > head - start)
+        return NULL; /* the message would extend past the buffer or the head */
+
+    *cursor = start + padded_size(n);
     *n_out = n;
     return data + position + HEADER_SIZE;
 }

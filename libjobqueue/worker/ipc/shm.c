@@ -22,7 +22,9 @@
 #include "util/error.h"
 #include "util/platform.h"
 
-enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_MIN = 64 };
+/* The delivery table holds prefetched, running and finished jobs until their outcomes are stored.
+ * It has this many entries per child, plus some for each further job that it can run at once. */
+enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_PER_CONCURRENT_JOB = 2 };
 enum { SLOTS_PER_PROCESS = 2 }; /* a replacement starts before the old child exits */
 
 static size_t round_to_pages(size_t n)
@@ -35,6 +37,17 @@ static size_t round_to_pages(size_t n)
 static size_t control_block_size(void)
 {
     return round_to_pages(sizeof(jobq__control_block));
+}
+
+/* slot.c shows the layout. The cache line leaves room to align the rings. */
+static size_t slot_size(uint32_t concurrency)
+{
+    const size_t rings = JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE + JOBQ__RESULT_RING_SIZE;
+    const size_t runs = (concurrency - 1) * sizeof(jobq__run); /* the first is in jobq__slot */
+    const size_t progress_and_logs =
+        concurrency * (sizeof(jobq__progress_report) + sizeof(jobq__log_ring));
+
+    return round_to_pages(sizeof(jobq__slot) + rings + runs + progress_and_logs);
 }
 
 /* Sets the error and returns NULL on failure. */
@@ -77,12 +90,11 @@ static int create_pool_resources(jobq__shared *shared, uint32_t processes, uint3
                                  size_t max_body, size_t max_result)
 {
     const uint32_t slots = SLOTS_PER_PROCESS * processes;
-    /* The table has two more entries for each further job that a child can run at once. */
-    const size_t deliveries =
-        (size_t)processes * (DELIVERIES_PER_PROCESS + 2 * (size_t)(concurrency - 1));
+    const size_t deliveries_per_child =
+        DELIVERIES_PER_PROCESS + DELIVERIES_PER_CONCURRENT_JOB * (size_t)(concurrency - 1);
 
     shared->body_buffer_size = round_to_pages(max_body);
-    shared->delivery_count = deliveries < DELIVERIES_MIN ? DELIVERIES_MIN : deliveries;
+    shared->delivery_count = processes * deliveries_per_child;
     shared->result_buffer_size = round_to_pages(max_result);
     if (shared->body_buffer_size) {
         shared->body_buffers = map_shared(shared->body_buffer_size * slots, "large bodies");
@@ -98,8 +110,8 @@ static int create_pool_resources(jobq__shared *shared, uint32_t processes, uint3
         map_shared(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries");
     if (!shared->deliveries)
         return JOBQ_ENOMEM;
-    /* A child with concurrent jobs runs an event loop, which can wait for a pipe but not for a
-     * futex. */
+    /* A child normally sleeps on a futex in its slot. With concurrent jobs it runs an event loop,
+     * which cannot wait for a futex and needs a pipe. */
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }
 
@@ -121,11 +133,7 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     int rc;
 
     shared->concurrency = concurrency;
-    /* slot.c shows the layout. The cache line leaves room to align the rings. */
-    shared->slot_size =
-        round_to_pages(sizeof(jobq__slot) + JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE +
-                       JOBQ__RESULT_RING_SIZE + (concurrency - 1) * sizeof(jobq__run) +
-                       concurrency * (sizeof(jobq__progress_report) + sizeof(jobq__log_ring)));
+    shared->slot_size = slot_size(concurrency);
     shared->size = control_block_size() + slots * shared->slot_size;
     shared->control_block = map_shared(shared->size, "slots");
     if (!shared->control_block)

@@ -35,12 +35,12 @@ void jobq__slot_clear(jobq__slot *slot)
 {
     const uint32_t rings_offset =
         (sizeof(jobq__slot) + JOBQ__CACHE_LINE - 1) / JOBQ__CACHE_LINE * JOBQ__CACHE_LINE;
-    /* The fields before `started` are constant, or so large that zeroing them would waste
-     * memory. */
+    /* Zeroing begins at the field `started`. Before it come the settings, which stay the same, and
+     * two large buffers, whose pages the kernel would have to allocate if they were written. */
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
-    slot->trace.location[0] = '\0';
+    slot->trace.location[0] = '\0'; /* marks the stack trace as empty */
     reset_ring(&slot->jobs, JOBQ__JOB_RING_SIZE, rings_offset);
     reset_ring(&slot->results, JOBQ__RESULT_RING_SIZE, rings_offset + JOBQ__JOB_RING_SIZE);
     for (uint32_t i = 1; i < slot->concurrency; i++)
@@ -62,6 +62,7 @@ jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
 
+/* Likewise, the logs begin where progress report N would be. */
 jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
 {
     return (jobq__log_ring *)(void *)jobq__slot_progress(slot, slot->concurrency) + i;
@@ -119,6 +120,7 @@ void jobq__slot_wake(jobq__slot *slot)
         jobq__os_word_wake(&slot->wakeup);
 }
 
+/* `seen` is the value of the futex slot->wakeup from before the child last looked for work. */
 void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
 {
     atomic_store(&slot->sleeping, JOBQ__ASLEEP);

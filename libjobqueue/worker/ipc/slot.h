@@ -46,28 +46,34 @@ typedef struct {
      * wakeup pipe (-1 = none). */
     uint32_t concurrency;
     int wakeup_fd;
-    /* Child: the encoded error that belongs to the latest recorded_outcome of a run entry. */
+    /* Child: the error of a job that has failed before its handler returned, as with fail(). It is
+     * used if the child dies before it can send the result. */
     char recorded_error[JOBQ__RECORDED_ERROR_SIZE];
     jobq_trace trace; /* child: the stack trace of where it died */
 
     /* jobq__slot_clear zeroes everything from here on. The two large fields above are left out,
      * because writing to them would make the kernel allocate their pages. */
 
-    /* The process, from its start to its exit. */
-    jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
-    _Atomic int32_t pid;               /* master */
-    _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
-    jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
-    jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
-    jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
-    jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
-    jobq__atomic_u32 lost_connection;  /* child: a database connection is unusable */
-    jobq__atomic_u32 retiring;         /* child: will exit after the running job */
+    /* The process. */
+    jobq__atomic_u32 started;    /* child: the child.started listeners have finished */
+    _Atomic int32_t pid;         /* master */
+    _Atomic int32_t wait_status; /* master, before DEAD: as from waitpid */
+
+    /* Waiting for work; see jobq__slot_sleep. */
+    jobq__atomic_u32 wakeup;   /* futex, incremented by any process to wake the child */
+    jobq__atomic_u32 sleeping; /* child; a wakeup by pipe resets it to AWAKE */
+
+    /* Why the child takes no more jobs. It is either told to exit, as at a shutdown, or decides to
+     * "retire" and be replaced, as at its memory limit. Either way it finishes its running job. */
+    jobq__atomic_u32 exit_requested;   /* dispatcher or master: it is told to exit */
+    jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_* while it refuses jobs, or 0 */
+    jobq__atomic_u32 lost_connection;  /* child: it retires over a broken database connection */
+    jobq__atomic_u32 retiring;         /* child: it has decided to retire */
     jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child or master: the child will retire soon, so its replacement is forked in advance */
     jobq__atomic_u32 recycle_due;
 
-    /* The running jobs. An async child can have several. */
+    /* A "run entry" (run_entry.h) for each running job. An async child can have several. */
     jobq__run run;              /* the first entry; see jobq__slot_run */
     jobq__atomic_u32 runs_used; /* child: high-water mark of the run entries */
 
@@ -109,7 +115,9 @@ typedef struct {
      * child looks them up for the dispatcher, which schedules the job (scheduler/resolve.h). */
     jobq__policy resolved_policy;
 
-    jobq__ring jobs, results; /* of jobq__job_message and of jobq__result_message */
+    /* The ring buffers, which carry the messages of messages.h. */
+    jobq__ring jobs;    /* from the dispatcher to the child */
+    jobq__ring results; /* from the child to the dispatcher */
 } jobq__slot;
 
 enum {

@@ -9,10 +9,12 @@
  * 3. Read and forward the children's text, which reduces the backlogs.
  * 4. Once no backlog is left, forward the deferred text.
  *
- * A job that has ended may have left a line without a newline. line_stream.c ends such an
- * "abandoned" line when the pipe is empty, and needs to know which job ran just before that poll.
+ * A job may print "50%" without a newline. Such a line is "abandoned", and gets its newline, if the
+ * job has ended and the pipe is then found empty. Each poll() is therefore preceded by noting the
+ * child's oldest running job, which shows whether the line's job had ended by then.
  *
- * Pipes whose output is congested are not read, unless it has made no progress for a second.
+ * While the reader of an output is behind, the pipes that feed it are not read, which slows their
+ * writers down. If that reader makes no progress for a second, lines are dropped instead.
  */
 #include "worker/log/capture.h"
 
@@ -44,7 +46,7 @@ static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream,
 }
 
 /* Reads and handles one chunk, or closes the stream at its end. Returns true if data was read.
- * `oldest_job` is as in jobq__stream_end_abandoned_line(). */
+ * `oldest_job` is the child's oldest running job from before the poll. */
 static bool read_stream(jobq__capture *capture, jobq__stream *stream, uint64_t oldest_job)
 {
     const ssize_t n = read(stream->fd, capture->chunk, capture->chunk_size);
@@ -63,8 +65,8 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream, uint64_t o
     return false;
 }
 
-/* Finds out, without waiting, which of the children's pipes have data. The answers go into
- * capture->child_polls, and each child's oldest job just before the poll goes into
+/* Finds out, without waiting, which of the children's pipes have data now. The results of the main
+ * poll (capture->polls) are still in use, so this one has its own: capture->child_polls and
  * oldest_job_at_child_poll. Returns false on error. */
 static bool poll_children(jobq__capture *capture)
 {
@@ -85,28 +87,32 @@ static void measure_backlog_and_end_lines(jobq__capture *capture)
     if (!poll_children(capture))
         return;
     for (size_t i = 0; i < capture->count; i++) {
-        int n = 0;
+        const struct pollfd *polled = &capture->child_polls[i];
+        jobq__stream *stream = &capture->streams[i];
+        int unread_bytes = 0;
 
-        if (capture->child_polls[i].fd < 0)
+        if (polled->fd < 0)
             continue;
-        if (!(capture->child_polls[i].revents & POLLIN))
-            jobq__stream_end_abandoned_line(&capture->streams[i],
-                                            capture->streams[i].oldest_job_at_child_poll);
-        else if (ioctl(capture->child_polls[i].fd, FIONREAD, &n) == 0)
-            capture->streams[i].backlog = (size_t)n;
+        if (!(polled->revents & POLLIN))
+            jobq__stream_end_abandoned_line(stream, stream->oldest_job_at_child_poll);
+        else if (ioctl(polled->fd, FIONREAD, &unread_bytes) == 0)
+            stream->backlog = (size_t)unread_bytes;
     }
+}
+
+static bool has_partial_line(const jobq__capture *capture)
+{
+    for (size_t i = 0; i < capture->count; i++)
+        if (capture->streams[i].fd >= 0 && capture->streams[i].lines.partial.n > 0)
+            return true;
+    return false;
 }
 
 /* Forwards the partial lines of finished jobs. A backlog may have ended in such a line, which must
  * also precede the dispatcher's output. */
 static void end_abandoned_lines(jobq__capture *capture)
 {
-    bool has_partial_line = false;
-
-    for (size_t i = 0; i < capture->count; i++)
-        has_partial_line = has_partial_line ||
-                           (capture->streams[i].fd >= 0 && capture->streams[i].lines.partial.n > 0);
-    if (!has_partial_line || !poll_children(capture))
+    if (!has_partial_line(capture) || !poll_children(capture))
         return;
     for (size_t i = 0; i < capture->count; i++)
         if (capture->child_polls[i].fd >= 0 && !(capture->child_polls[i].revents & POLLIN))
@@ -169,9 +175,10 @@ static int64_t prepare_polls(jobq__capture *capture, const int fds[2], int64_t n
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
         const int64_t delay_ms = read_delay_ms(stream, now_ms);
+        const bool may_read = delay_ms == 0 && stream->deferred.n == 0;
 
-        capture->polls[JOBQ__CALLER_FDS + i] = (struct pollfd){
-            .fd = delay_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
+        capture->polls[JOBQ__CALLER_FDS + i] =
+            (struct pollfd){.fd = may_read ? stream->fd : -1, .events = POLLIN};
         stream->oldest_job_at_poll = jobq__stream_oldest_job(stream);
         if (delay_ms && delay_ms < wait_ms)
             wait_ms = delay_ms;
@@ -195,7 +202,7 @@ static bool read_if_ready(jobq__capture *capture, size_t i)
         return false;
     }
     if (!jobq__stream_is_dispatcher(stream) && !stream->is_stderr)
-        jobq__stream_update_job_id(stream);
+        jobq__stream_update_job_id(stream); /* a JSON log names the job that printed each line */
     return read_stream(capture, stream, stream->oldest_job_at_poll);
 }
 

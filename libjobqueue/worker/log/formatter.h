@@ -60,11 +60,11 @@ struct jobq__logger {
     int64_t timestamp_second;
     char timestamp[32];
 
-    /* Summaries cover windows of one second. window_jobs counts the jobs that have ended without a
-     * problem in the current window. summarized_* count, by outcome, those of them that got no line
-     * of their own. */
-    int64_t window_start_ms, window_jobs, summarized_done, summarized_released,
-        summarized_suspended;
+    /* A summary, such as "Processed: 950 jobs in 1.0 s", covers a window of one second. */
+    int64_t window_start_ms;
+    int64_t window_jobs; /* the jobs that have ended without a problem in this window */
+    /* Those of them that got no line of their own, by outcome. */
+    int64_t summarized_done, summarized_released, summarized_suspended;
     bool last_window_was_busy; /* it had too many jobs to log each one */
 };
 

@@ -10,11 +10,12 @@
 #include "util/str.h"
 #include "worker/log/formatter.h"
 
-/* The most bytes of a child's output in one object. Escaping can make them 6 times as many. */
+/* The most bytes of a child's output in one object, before escaping. */
 enum { OUTPUT_TEXT_MAX = 32 * 1024 };
 
-/* Log lines above 64 KiB are split on their way out (lines.h), which would break the JSON. Each
- * text of an error is therefore truncated to this many bytes, after escaping. */
+/* The lines about jobs pass through a pipe whose reader splits them at 64 KiB (lines.h), which
+ * would break the JSON. An error's message and trace must fit together, so each of its texts is
+ * truncated to this many bytes, after escaping. */
 enum { ERROR_TEXT_MAX = 24 * 1024 };
 
 /* ---- helpers --------------------------------------------------------------------------------- */

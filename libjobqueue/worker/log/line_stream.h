@@ -19,19 +19,19 @@ typedef struct {
     bool exited;          /* the process has exited, but its subprocesses may still write */
     uint64_t sequence;    /* creation order; a full table evicts its oldest `exited` stream */
 
-    /* If a job prints "50%" without a newline, the master adds one when that job has ended and the
-     * pipe is empty. To notice the end, it notes the serial number of the child's oldest running
-     * job (0 = none) after each read, and compares it with the number before each poll(). */
-    uint64_t oldest_job_at_poll;       /* before the poll() of jobq__capture.polls */
-    uint64_t oldest_job_at_child_poll; /* before the poll() of jobq__capture.child_polls */
-    uint64_t partial_line_job;         /* after the last read */
-
-    /* A job's output should precede the dispatcher's line about its result. When the dispatcher
-     * writes, the bytes then in a child's pipe become its backlog, and are forwarded first. */
-    size_t backlog;
+    jobq__lines lines;         /* buffers the text after the last newline: a "partial line" */
     char job_id[JOBQ_ID_SIZE]; /* for the JSON log: the job that wrote the latest data, or "" */
-    jobq__lines lines;         /* buffers the text after the last newline */
-    jobq__buf deferred;        /* the dispatcher's text, held until no child has a backlog */
+
+    /* Children only. If job 7 prints "50%", the master adds the newline once the oldest running job
+     * is no longer 7 and a poll() then finds the pipe empty. These are the values that
+     * jobq__stream_oldest_job() had at three moments: */
+    uint64_t partial_line_job;         /* after the last read; 7 in the example */
+    uint64_t oldest_job_at_poll;       /* before the master's main poll() */
+    uint64_t oldest_job_at_child_poll; /* before its extra poll() of only the children's pipes */
+
+    /* A job's output should precede the dispatcher's line about its result. */
+    size_t backlog;     /* child: unread bytes from before the dispatcher last wrote */
+    jobq__buf deferred; /* dispatcher: its text, held until no child has a backlog */
 } jobq__stream;
 
 static inline bool jobq__stream_is_dispatcher(const jobq__stream *stream)

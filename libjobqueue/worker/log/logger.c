@@ -3,6 +3,9 @@
  * Opens a worker's log, and writes the messages about the worker itself: its start and stop,
  * pauses, errors and warnings (see doc/operations/logging.md). Each message is built in
  * logger->line and then written. job_lines.c logs the jobs.
+ *
+ * There are three outputs: to.out for the log, to.err for errors, warnings and notes, and
+ * to.children for what handlers in child processes print to stdout.
  */
 #include "worker/log/logger.h"
 
@@ -44,21 +47,25 @@ static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 }
 
 /* Sets the mode and logger->to.out. The option `output` is either the name of a mode, which logs to
- * stdout, or the path of a log file. The supervisor of several pools has no worker. */
+ * stdout, or the path of a log file. */
 static int open_destination(jobq__logger *logger)
 {
+    /* The supervisor of several pools has no worker, and writes only to stderr. */
     const char *output = logger->worker ? logger->worker->run_conf->s.output : "quiet";
+    const int mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
+    const bool is_path = mode < 0;
 
     if (logger->worker && jobq__sink_is_active(logger->worker)) {
         use_sink(logger, &logger->worker->sink);
         return 0;
     }
-    logger->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
+    if (is_path) {
+        logger->mode = JOBQ__LOG_JOBS;
+        return jobq__output_open(&logger->to.out, output);
+    }
+    logger->mode = mode;
     jobq__output_init(&logger->to.out, STDOUT_FILENO);
-    if (logger->mode >= 0)
-        return 0;
-    logger->mode = JOBQ__LOG_JOBS;
-    return jobq__output_open(&logger->to.out, output);
+    return 0;
 }
 
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
@@ -104,11 +111,13 @@ void jobq__logger_free(jobq__logger *logger)
     jobq__free(logger);
 }
 
+/* Other workers write to the same outputs, so lines must be written under a lock. */
 void jobq__logger_share(jobq__logger *logger)
 {
     logger->to.out.shared = logger->to.err.shared = logger->to.children.shared = true;
 }
 
+/* Sends the lines through pipes to the parent process, which writes them. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
 {
     if (logger)
@@ -252,7 +261,7 @@ void jobq__logger_draining(jobq__logger *logger, uint32_t running)
     if (running > 0)
         jobq__logger_info(
             logger, "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops immediately",
-            running, running == 1 ? "" : "s");
+            running, jobq__plural(running));
 }
 
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)

@@ -120,16 +120,20 @@ static size_t pending_bytes(const jobq__output *out)
     return out->pending.n - out->written;
 }
 
-/* Returns the size of the next write, ending at a line boundary if possible. */
+/* A regular file takes everything at once. Anything else gets at most PIPE_BUF bytes, ending at a
+ * line boundary if possible. */
 static size_t next_write_size(const jobq__output *out)
 {
-    const char *p = out->pending.p + out->written;
-    size_t n = pending_bytes(out) < PIPE_BUF ? pending_bytes(out) : PIPE_BUF;
-    const char *end = jobq__memrchr(p, '\n', n);
+    const char *start = out->pending.p + out->written;
+    size_t n = pending_bytes(out);
+    const char *last_newline;
 
     if (out->is_file)
-        return pending_bytes(out);
-    return end ? (size_t)(end - p) + 1 : n;
+        return n;
+    if (n > PIPE_BUF)
+        n = PIPE_BUF;
+    last_newline = jobq__memrchr(start, '\n', n);
+    return last_newline ? (size_t)(last_newline - start) + 1 : n;
 }
 
 static int64_t count_lines(const char *p, size_t n)
@@ -253,13 +257,13 @@ static void report_drops(jobq__output *out)
  * false if memory runs out. */
 static bool prepare_append(jobq__output *out, size_t n)
 {
-    if (pending_bytes(out) == 0)
+    if (pending_bytes(out) == 0) /* a reader that had nothing to read has not stalled */
         out->last_progress_ms = jobq__clock_mono_ms();
     report_drops(out);
     compact_buffer(out);
     if (jobq__buf_reserve(&out->pending, n))
         return true;
-    out->pending.failed = false;
+    out->pending.failed = false; /* the flag would make all later appends fail too */
     return false;
 }
 

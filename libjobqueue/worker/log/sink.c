@@ -44,23 +44,26 @@ bool jobq__sink_is_active(const jobq_worker *worker)
 /* A negative `fd` removes the sink. */
 int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
 {
-    const int flags = fd < 0 ? -1 : fcntl(fd, F_GETFL);
-    int copy = -1;
+    int flags, copy;
 
     jobq__error_clear();
     if (check_not_running(worker) < 0)
         return JOBQ_EINVAL;
+    if (fd < 0) {
+        jobq__sink_clear(worker);
+        return 0;
+    }
+
+    flags = fcntl(fd, F_GETFL);
     if (flags >= 0 && (flags & O_ACCMODE) == O_RDONLY)
         return jobq__error_invalid("output", "output: descriptor %d is not open for writing", fd);
     /* The duplicate is above the standard streams, and lets the caller close the original. */
-    if (fd >= 0)
-        copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-    if (fd >= 0 && copy < 0)
+    copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (copy < 0)
         return jobq__error_invalid("output", "output: descriptor %d cannot be used: %s", fd,
                                    strerror(errno));
     jobq__sink_clear(worker);
-    if (fd >= 0)
-        worker->sink = (jobq__sink){.kind = JOBQ__SINK_FD, .fd = copy};
+    worker->sink = (jobq__sink){.kind = JOBQ__SINK_FD, .fd = copy};
     return 0;
 }
 
