@@ -21,9 +21,12 @@ static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
     jobq__pgsql_add_int(args, read->claim);
     jobq__pgsql_add_int(args, read->claim_ms);
     jobq__pgsql_add_bool(args, read->force);
+
     jobq__pgsql_add_array(args, PG_BYTEA, read->key_count);
     for (size_t i = 0; i < read->key_count; i++)
         jobq__pgsql_append_slice(args, read->keys[i].key);
+
+    /* A range without a lower bound starts at the empty key, which sorts first. */
     jobq__pgsql_add_array(args, PG_BYTEA, read->range_count);
     for (size_t i = 0; i < read->range_count; i++)
         jobq__pgsql_append_slice(args, read->ranges[i].from.p ? read->ranges[i].from
@@ -34,6 +37,7 @@ static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
     jobq__pgsql_add_array(args, PG_INT8, read->range_count);
     for (size_t i = 0; i < read->range_count; i++)
         jobq__pgsql_append_int(args, (int64_t)read->ranges[i].limit);
+
     jobq__pgsql_add_int(args, (int64_t)read->max_entries);
     jobq__pgsql_add_int(args, (int64_t)read->max_arrivals);
     jobq__pgsql_add_bytes(args, read->arrivals_after);
@@ -120,8 +124,8 @@ static int read_row(const PGresult *res, int row, jobq_kv_read *read)
     }
 }
 
-/* Sets the output fields of `read`. The first row is a summary. If it says "busy", another process
- * has the claim and no rows follow. */
+/* Sets the output fields of `read`. The first row is a summary. No rows follow it if the
+ * claim was refused because another process has it. */
 static int read_result(const PGresult *res, jobq_kv_read *read)
 {
     pgsql_array summary;
@@ -136,6 +140,7 @@ static int read_result(const PGresult *res, jobq_kv_read *read)
     read->entry_count = read->arrival_count = 0;
     if (read->claim_refused)
         return 0;
+
     read->wake_at_ms = jobq__pgsql_array_int(&summary);
     read->flags = (uint8_t)jobq__pgsql_array_int(&summary);
     for (size_t i = 0; i < read->key_count; i++)

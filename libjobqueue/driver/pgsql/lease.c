@@ -60,7 +60,7 @@ int jobq__pgsql_deregister(void *handle, jobq_slice worker)
     jobq__pgsql_add_text(&args, worker);
     jobq__pgsql_add_int(&args, store->listener_key);
     rc = jobq__pgsql_call_integers(store, SQL_DEREGISTER, &args, PG_SAFE_TO_RETRY, NULL, 0);
-    if (rc == 0)
+    if (rc == 0) /* the next wait must register again */
         store->listener_expires_us = store->watch_renew_us = 0;
     return rc;
 }

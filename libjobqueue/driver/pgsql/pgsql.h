@@ -31,9 +31,10 @@ enum {
 
 /* An entry in the cache of prepared statements. */
 typedef struct {
-    const char *sql;     /* the query's template; its address identifies the statement */
-    char *expanded;      /* with the schema's name filled in */
-    bool used, prepared; /* on the current connection */
+    const char *sql; /* the query's template; its address identifies the statement */
+    char *expanded;  /* with the schema's name filled in */
+    bool used;       /* has run on this connection; it is prepared before its second run */
+    bool prepared;
 } pgsql_statement;
 
 /* A wakeup is a notification that asks one chosen listener to fetch, so that one job does not wake
@@ -44,9 +45,10 @@ typedef struct {
     char payload[PG_QUEUE_MAX + 64];
 } pgsql_wakeup;
 
-/* The driver's handle. A backend is the server process of a connection, and is identified by its
- * pid and start time. All other times that end in _us are on the monotonic clock. */
+/* The driver's handle. Points in time are on the monotonic clock, except for a backend's start and
+ * due_mark, which come from the server. */
 struct pgsql_store {
+    /* Settings from the DSN. */
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
     char channel[64];               /* for LISTEN and NOTIFY */
@@ -55,14 +57,16 @@ struct pgsql_store {
     /* The connection. */
     PGconn *conn;
     size_t host_index; /* the host to try first, modulo the number of hosts */
-    int64_t pid;       /* of the backend; 0 if unknown or pooled */
+    bool pooled;       /* the session may be shared, so keep no state in it */
+    bool listening;    /* LISTEN has been executed */
+    pgsql_statement statements[PG_MAX_STATEMENTS];
+    int statement_count;
+
+    /* The backend, which is the connection's server process. Its pid and start time identify it. */
+    int64_t pid; /* 0 if unknown or pooled */
     int64_t backend_start_us;
     /* The backend of a call that got no reply. The next connection terminates it. */
     int64_t lost_pid, lost_backend_start_us;
-    bool pooled;    /* the session may be shared, so keep no state in it */
-    bool listening; /* LISTEN has been executed */
-    pgsql_statement statements[PG_MAX_STATEMENTS];
-    int statement_count;
 
     /* The current call. */
     int64_t deadline_us;
@@ -71,7 +75,7 @@ struct pgsql_store {
     bool sent;         /* the current request was completely written */
     bool unreplicated; /* the wait for synchronous standbys was cancelled */
 
-    /* scan_start.c: where the scans for ready jobs start. */
+    /* scan_start.c: the index positions ("marks") at which the scans for ready jobs resume. */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_created; /* includes entries that were evicted since */
 
@@ -80,26 +84,25 @@ struct pgsql_store {
     int64_t due_mark;
     int64_t full_due_scan_at_us, full_due_scan_cost_us; /* when the last full one ran; how long */
 
-    /* wait.c: this connection's registration in the table `listener`. A push sends a NOTIFY only if
-     * its queue has a listener. */
+    /* wait_check.c: this connection's registration in the table `listener`. A push sends a NOTIFY
+     * only if its queue has a listener. */
     int64_t listener_key;        /* identifies this listener */
     int64_t listener_expires_us; /* 0 = not registered */
     int64_t listener_hash;       /* of the registered queues */
     int64_t registered_us;       /* when it registered */
     int64_t wait_ended_us;       /* a worker that stays busy for long after this unregisters */
-    /* A watch is a long list of queues that is registered once for many waits. */
+
+    /* watch.c: a "watch" is a long list of queues that is registered once for many waits. */
     uint64_t watch_hash;    /* of the registered list */
     int64_t watch_renew_us; /* when to register it again; 0 = not registered */
 
-    /* wait.c: if an exchange has just found its queues empty, the next wait can sleep without a
-     * query, until a notification arrives or their next delayed job is due. */
+    /* empty_queues.c: if an exchange has just found its queues empty, the next wait can sleep
+     * without a query, until a notification arrives or their next delayed job is due. */
     struct {
         int64_t found_us; /* the time of that exchange; 0 = there was none */
         int64_t until_us; /* when the next delayed job is due */
         int64_t hash;     /* of the exchange's queues */
     } empty_queues;
-
-    int64_t control_version; /* the last seen count of pauses, restarts and cancel requests */
 
     /* wait.c: if another transaction has locked a ready job, each wait finds the job and each
      * exchange skips it. These fields detect that busy loop and slow it down. */
@@ -109,9 +112,11 @@ struct pgsql_store {
         int64_t backoff_ms;    /* the pause before the next try */
     } locked_job;
 
-    pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
+    /* wakeup.c: the wakeups that were received and not yet acknowledged. */
+    pgsql_wakeup wakeups[PG_MAX_WAKEUPS];
     size_t wakeup_count;
 
+    int64_t control_version;    /* the last seen count of pauses, restarts and cancel requests */
     int64_t ownerless_check_us; /* when maintenance last looked for jobs of deleted workers */
 };
 
@@ -148,8 +153,8 @@ int jobq__pgsql_migrate(pgsql_store *store);
 
 /* ---- wait.c, wait_check.c, wakeup.c ---------------------------------------------------------- */
 
-/* Remembers whether an exchange left its queues empty, and when their next delayed job or run of
- * the coordinator is due. The next wait can then sleep without a query. */
+/* Remembers whether an exchange left its queues empty, and when they next have work, such as a
+ * delayed job. The next wait can then sleep without a query. */
 void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
                                    size_t reserved, int64_t next_delayed_ms);
 /* Checks whether any of these queues has a ready job, including locked ones. */

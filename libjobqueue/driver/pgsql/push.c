@@ -12,6 +12,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/push.sql.inc"
 
+/* The columns of a result. COLUMN_ITEM is the position in the batch, counting from 1. */
 enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 
 /* Returns when a job is due as one number: 0 for now, a time if positive, or a negated delay. */
@@ -22,12 +23,15 @@ int64_t jobq__pgsql_encode_due(const jobq_push *item)
     return item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
-/* Returns -1 unless the push replaces a job with the same unique key. Otherwise returns how long
- * replacements may postpone that job, or 0 for no limit. */
+/* Whether the push replaces an existing job with the same unique key, as in debouncing. */
+static bool may_replace(const jobq_push *item)
+{
+    return item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE;
+}
+
+/* Returns how long repeated replacements may postpone the job, or 0 for no limit. */
 static int64_t max_wait_of(const jobq_push *item)
 {
-    if (!item->unique.p || item->on_duplicate != JOBQ_DUPLICATE_REPLACE)
-        return -1;
     return item->max_wait_ms > 0 ? item->max_wait_ms : 0;
 }
 
@@ -57,7 +61,6 @@ static void add_leading_params(pgsql_params *args, const jobq_push *item)
 /* Pushes one job with the checks for a duplicate id and a key conflict. */
 static int push_checked(pgsql_store *store, jobq_push *item)
 {
-    const int64_t max_wait_ms = max_wait_of(item);
     pgsql_params args = {0};
     PGresult *res;
     int rc;
@@ -66,7 +69,7 @@ static int push_checked(pgsql_store *store, jobq_push *item)
     jobq__pgsql_add_bytes(&args, item->unique);
     jobq__pgsql_add_bytes(&args, item->header);
     jobq__pgsql_add_bytes(&args, item->body);
-    jobq__pgsql_add_optional_int(&args, max_wait_ms >= 0, max_wait_ms);
+    jobq__pgsql_add_optional_int(&args, may_replace(item), max_wait_of(item));
     jobq__pgsql_add_bytes(&args, item->group);
     jobq__pgsql_add_bool(&args, item->journaled);
     jobq__pgsql_add_bool(&args, item->tracked);
@@ -109,6 +112,12 @@ static int push_single(pgsql_store *store, jobq_push *item)
 
 /* ---- a batch --------------------------------------------------------------------------------- */
 
+/* The jobs of a batch are usually alike, so most arrays can be shortened. For three jobs:
+ *
+ *     ids      {a, b, c}   one element per job
+ *     queues   {mail}      a single element applies to all jobs
+ *     delays   {}          no job has a delay */
+
 static jobq_slice field_at(const jobq_push *item, size_t offset)
 {
     return *(const jobq_slice *)((const char *)item + offset);
@@ -134,7 +143,7 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
 
         differs = (value.p == NULL) != (first.p == NULL) || !jobq__slice_equal(value, first);
     }
-    add_field(args, type, items, differs || count == 0 ? count : 1, offset);
+    add_field(args, type, items, count > 0 && !differs ? 1 : count, offset);
 }
 
 /* A rank encodes the priority. Each array has a single element if all items have the same value. */
@@ -175,21 +184,21 @@ static void add_delays_and_times(pgsql_params *args, const jobq_push *items, siz
         jobq__pgsql_append_int(args, items[i].at_ms > 0 ? items[i].at_ms : 0);
 }
 
-/* Adds max_wait_of() for each item, with NULL in place of -1. The whole array is NULL if no item
- * replaces a job, which lets the server insert the batch with one statement. */
+/* Adds max_wait_of() for each item that may replace a job, and NULL for the others. The whole array
+ * is NULL if there is no such item, which lets the server insert the batch with one statement. */
 static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t count)
 {
     bool any_replaces = false;
 
     for (size_t i = 0; i < count; i++)
-        any_replaces |= max_wait_of(&items[i]) >= 0;
+        any_replaces |= may_replace(&items[i]);
     if (!any_replaces) {
         jobq__pgsql_add_null(args, PG_INT8_ARRAY);
         return;
     }
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
-        if (max_wait_of(&items[i]) >= 0)
+        if (may_replace(&items[i]))
             jobq__pgsql_append_int(args, max_wait_of(&items[i]));
         else
             jobq__pgsql_append_slice(args, jobq__slice(NULL, 0)); /* a NULL element */
@@ -249,7 +258,7 @@ void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t c
     for (size_t i = 0; i < count; i++)
         items[i].result = JOBQ_PUSH_STORED;
     for (int row = 0; row < PQntuples(res); row++) {
-        const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1; /* was 1-based */
+        const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1;
 
         if (index >= 0 && index < (int64_t)count)
             read_item_result(res, row, &items[index]);

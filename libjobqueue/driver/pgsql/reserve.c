@@ -13,15 +13,16 @@
 /* The columns of a job. The first row of the result is a summary of the exchange, and the jobs
  * follow it. */
 enum {
-    COLUMN_QUEUE_INDEX = 1, /* counts from 1 */
+    COLUMN_SUMMARY,     /* NULL except in the first row */
+    COLUMN_QUEUE_INDEX, /* the position in exchange->queues, counting from 1 */
     COLUMN_RANK,
     COLUMN_AVAILABLE_AT,
-    COLUMN_SEQ,
+    COLUMN_SEQ, /* the primary key */
     COLUMN_ID,
     COLUMN_NAME,
     COLUMN_VERSION,
     COLUMN_UNIQUE_KEY,
-    COLUMN_COUNTERS,
+    COLUMN_COUNTERS, /* the first of several: deliveries, failures and so on */
     COLUMN_RESCUED = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
     COLUMN_CANCEL,
     COLUMN_HEADER,
@@ -53,6 +54,7 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->available_at_ms = jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT);
     job->version = (int32_t)jobq__pgsql_integer(res, row, COLUMN_VERSION);
     jobq__sql_read_counters(&rows->base, COLUMN_COUNTERS, job);
+    /* Deadlines count from the push, unless a manual retry or replacement has restarted them. */
     if (job->deadline_base_ms == 0)
         job->deadline_base_ms = job->enqueued_at_ms;
     job->was_rescued = jobq__pgsql_integer(res, row, COLUMN_RESCUED);
@@ -64,6 +66,7 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     /* The worker loads attachments to resume a job from the saved results of an earlier run. The
      * first delivery (fence 1) has no earlier run. */
     job->has_attachments = job->fence > 1 && jobq__pgsql_integer(res, row, COLUMN_HAS_ATTACHMENTS);
+    /* Only the MySQL driver reads a token's uses_journal. */
     job->token =
         jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
     return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&
@@ -124,7 +127,8 @@ static bool is_exhausted(const PGresult *res, const jobq_exchange *exchange)
 
 /* How the server has scanned one queue. */
 typedef struct {
-    bool was_skipped, was_full;
+    bool was_skipped;     /* for example because the earlier queues had enough jobs */
+    bool was_full;        /* it started at the beginning, not at the marks */
     int64_t epoch;        /* a counter that the server increments to invalidate the marks */
     int64_t full_cost_us; /* the duration of a full scan */
 } queue_scan;
@@ -163,6 +167,7 @@ static void prepare_next_scan(pgsql_marks *marks, queue_scan scan, int last_rank
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce)
 {
+    /* With a byte limit, assume that it was hit. A wrong guess only makes the next scan longer. */
     const bool may_have_hit_limit = exchange->want_bytes > 0 || count_jobs(res) >= exchange->want;
     /* A connection has room for the marks of PG_CACHED_QUEUES queues. With more, it uses none. */
     const bool uses_marks = exchange->want > 0 && queue_count <= PG_CACHED_QUEUES;

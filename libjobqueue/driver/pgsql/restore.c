@@ -9,7 +9,7 @@
 
 /* Adds one array parameter for each column of a table, and frees `rows`. That buffer holds the
  * table row by row, with `width` jobq_param values each. The column types are taken from
- * `sample_row`, because the table may be empty. */
+ * `sample_row`, the caller's row variable, which exists even if the table is empty. */
 static void add_columns(pgsql_params *args, jobq__buf *rows, const jobq_param *sample_row,
                         size_t width)
 {
@@ -30,6 +30,7 @@ static void add_columns(pgsql_params *args, jobq__buf *rows, const jobq_param *s
     jobq__buf_free(rows);
 }
 
+/* Runs the query, with `queue` as its last parameter. */
 static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_slice queue)
 {
     pgsql_rows rows;
@@ -45,8 +46,8 @@ static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_
  * position counting from 1, the attachment's key or NULL for a history entry, and the value. */
 static int restore_jobs(pgsql_store *store, const jobq_restore *params)
 {
-    enum { JOB, KEY, VALUE, PART_VALUES };
-    jobq_param row[JOBQ__SQL_JOB_VALUES] = {{0}}, part[PART_VALUES] = {{0}};
+    enum { JOB, KEY, VALUE, PART_COLUMNS };
+    jobq_param row[JOBQ__SQL_JOB_VALUES] = {{0}}, part[PART_COLUMNS] = {{0}};
     jobq__buf rows = {0}, parts = {0};
     pgsql_params args = {0};
 
@@ -68,23 +69,29 @@ static int restore_jobs(pgsql_store *store, const jobq_restore *params)
         }
     }
     add_columns(&args, &rows, row, JOBQ__SQL_JOB_VALUES);
-    add_columns(&args, &parts, part, PART_VALUES);
+    add_columns(&args, &parts, part, PART_COLUMNS);
     return insert(store, SQL_RESTORE_JOBS, &args, params->queue);
 }
 
-int jobq__pgsql_restore(void *store, const jobq_restore *params)
+static int restore_entries(pgsql_store *store, const jobq_restore *params)
 {
-    const int rc = params->job_count ? restore_jobs(store, params) : 0;
     jobq_param row[JOBQ__SQL_ENTRY_VALUES];
     jobq__buf rows = {0};
     pgsql_params args = {0};
 
-    if (rc < 0 || params->entry_count == 0)
-        return rc;
+    if (params->entry_count == 0)
+        return 0;
     for (size_t i = 0; i < params->entry_count; i++) {
         jobq__sql_entry_values(&params->entries[i], row);
         jobq__buf_add(&rows, row, sizeof(row));
     }
     add_columns(&args, &rows, row, JOBQ__SQL_ENTRY_VALUES);
     return insert(store, SQL_RESTORE_ENTRIES, &args, params->queue);
+}
+
+int jobq__pgsql_restore(void *store, const jobq_restore *params)
+{
+    const int rc = params->job_count ? restore_jobs(store, params) : 0;
+
+    return rc < 0 ? rc : restore_entries(store, params);
 }

@@ -24,22 +24,30 @@ static bool only_deletes(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0 && !settlement->failure_hook;
 }
 
-/* Returns how many settlements use the short format. If a job would appear in both formats, the
- * order of its settlements matters, so the whole batch uses the full format. */
+/* Whether one of the settlements only deletes the job with this primary key. */
+static bool has_deletion_of(const jobq_settlement *items, size_t count, int64_t seq)
+{
+    for (size_t i = 0; i < count; i++)
+        if (only_deletes(&items[i]) && jobq__sql_token_seq(items[i].token) == seq)
+            return true;
+    return false;
+}
+
+/* Returns how many settlements use the short format. The server applies those first, which would
+ * reorder two settlements of one job, such as its progress and then its completion. A batch with
+ * such a pair therefore uses only the full format, and the result is 0. */
 static size_t count_short(const jobq_settlement *items, size_t count)
 {
     size_t short_count = 0;
 
     for (size_t i = 0; i < count; i++)
         short_count += only_deletes(&items[i]);
-    for (size_t i = 0; i < count && short_count > 0; i++) {
-        if (only_deletes(&items[i]))
-            continue;
-        for (size_t k = 0; k < count; k++)
-            if (only_deletes(&items[k]) &&
-                jobq__sql_token_seq(items[i].token) == jobq__sql_token_seq(items[k].token))
-                return 0;
-    }
+    if (short_count == 0)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        if (!only_deletes(&items[i]) &&
+            has_deletion_of(items, count, jobq__sql_token_seq(items[i].token)))
+            return 0;
     return short_count;
 }
 
@@ -127,16 +135,18 @@ static void add_slice_field(pgsql_params *args, const settlement_list *list, siz
                                      *(const jobq_slice *)((const char *)&list->items[i] + offset));
 }
 
+/* Adds the failure-hook jobs as two flat arrays: their integers and their strings. */
 static void add_settlement_hooks(pgsql_params *args, const settlement_list *list)
 {
     size_t hook_count = 0;
-    int64_t position = 0;
+    int64_t position = 0; /* among the full settlements, counting from 1 */
 
     for (size_t i = 0; i < list->count; i++)
         hook_count += list->items[i].failure_hook != NULL;
     add_array_or_null(args, PG_INT8, hook_count * PG_HOOK_NUMBER_COUNT);
     for (size_t i = 0; i < list->count; i++) {
-        position += !is_short(list, i);
+        if (!is_short(list, i))
+            position++;
         if (list->items[i].failure_hook)
             jobq__pgsql_append_hook_numbers(args, position, list->items[i].failure_hook);
     }
@@ -151,9 +161,12 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     const settlement_list list = {exchange->settle, exchange->settle_count,
                                   count_short(exchange->settle, exchange->settle_count)};
 
+    /* The short format. */
     add_short_token_parts(args, &list, jobq__sql_token_seq);
     add_short_token_parts(args, &list, jobq__sql_token_nonce);
     add_short_results(args, &list);
+
+    /* The full format: one flat array with all integer fields, then an array per string field. */
     add_array_or_null(args, PG_INT8, (list.count - list.short_count) * PG_FIELD_COUNT);
     for (size_t i = 0; i < list.count; i++)
         if (!is_short(&list, i))

@@ -69,7 +69,8 @@ static bool can_skip_first_check(const pgsql_store *store, const pgsql_wait *wai
     const int64_t now_us = jobq__clock_mono_us();
     const bool is_registered = store->listening && !jobq__pgsql_must_register(store, wait) &&
                                !jobq__pgsql_must_register_watch(store, wait->params->watch);
-    /* Just after a registration, a push that did not see it may still commit. */
+    /* Just after a registration, a push that did not see it may still commit (see recheck_us). The
+     * factor 2 is a safety margin. */
     const bool registered_recently = now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1];
 
     if (jobq__pgsql_awaits_job(wait) || jobq__pgsql_has_control_changed(store, wait->params))
@@ -145,7 +146,7 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
     const jobq_watch *watch = wait->params->watch;
     pgsql_timers timers = {.timeout_at_us = timeout_at_us};
     check_schedule schedule = {0};
-    int check_result = 0; /* nothing found yet */
+    int check_result = 0; /* 0 until a check returns a JOBQ_WAIT_* value or an error */
 
     if (!was_notified && can_skip_first_check(store, wait))
         timers.due_us = store->empty_queues.until_us;
@@ -156,7 +157,7 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
         int sleep_result;
 
         store->locked_job.is_suspected = false; /* no job is ready, not even a locked one */
-        if (watch && watch->timer_ms)
+        if (watch && watch->timer_ms) /* when a watched queue next has work; also monotonic */
             timers.due_us = jobq__min(timers.due_us, watch->timer_ms * 1000);
         timers.next_check_us = schedule_check(store, wait, &schedule);
         sleep_result = jobq__pgsql_sleep(store, wait, &timers);
@@ -169,6 +170,7 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
                                           : check_result;
 }
 
+/* Sets the name under which notifications announce the end of the awaited job, if there is one. */
 static void set_awaited_job(pgsql_wait *wait)
 {
     const jobq_slice id = wait->params->job;
@@ -188,6 +190,7 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     if (rc < 0)
         return rc;
     set_awaited_job(&wait);
+    /* If this hash differs from that of the last wait, the connection must register again. */
     wait.listener_hash =
         jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
         (int64_t)jobq__hash64(0, wait.job_key, strlen(wait.job_key));
@@ -209,13 +212,13 @@ static const jobq_slice watch_placeholder_queue = {"", 0};
 /* Returns a JOBQ_WAIT_* value or an error. */
 int jobq__pgsql_wait(void *store, const jobq_wait *params)
 {
-    jobq_wait wait = *params;
+    jobq_wait adjusted = *params;
 
-    if (wait.watch) {
-        wait.queues = &watch_placeholder_queue;
-        wait.queue_count = 1;
+    if (params->watch) {
+        adjusted.queues = &watch_placeholder_queue;
+        adjusted.queue_count = 1;
     }
-    return run_wait(store, &wait);
+    return run_wait(store, &adjusted);
 }
 
 /* Called after an exchange that has reserved `reserved` jobs. */

@@ -82,7 +82,10 @@ bool jobq__pgsql_drain_earlier_notifications(pgsql_store *store, const pgsql_wai
 /* Sleeps until a relevant notification or a timer. Returns a PG_SLEEP_ value or an error. */
 int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers);
 
-/* ---- watch.c: a long list of queues, or NULL, that stays registered for many waits ----------- */
+/* ---- watch.c --------------------------------------------------------------------------------- */
+
+/* A worker with very many queues passes them as a "watch", a list that is registered once for many
+ * waits. For other workers, `watch` is NULL and there is nothing to register. */
 
 bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch);
 /* Registers the watch if necessary, and finds its queues that have work. */
@@ -90,6 +93,7 @@ int jobq__pgsql_refresh_watch(pgsql_store *store, jobq_watch *watch);
 
 /* ---- empty_queues.c: what the worker's last fetch (exchange) has found ----------------------- */
 
+/* Records that the exchange left its queues empty, so that the next wait can skip a query. */
 void jobq__pgsql_remember_empty_queues(pgsql_store *store, const jobq_exchange *exchange,
                                        int64_t next_delayed_ms);
 /* Whether these queues are still empty, provided that no notification has arrived. */

@@ -28,16 +28,16 @@ int jobq__pgsql_start_listening(pgsql_store *store)
 }
 
 /* Returns whether this wait is for the queue or job that a notification names. */
-static bool is_awaited(const pgsql_wait *wait, const char *payload)
+static bool is_awaited(const pgsql_wait *wait, const char *name)
 {
     const jobq_wait *params = wait->params;
 
-    if (payload[0] == PG_JOB_PREFIX)
-        return strcmp(wait->job_key, payload) == 0;
+    if (name[0] == PG_JOB_PREFIX)
+        return strcmp(wait->job_key, name) == 0;
     if (params->watch) /* a long, sorted list of queues */
-        return jobq__watch_find(params->watch, jobq__slice_text(payload)) < params->watch->count;
+        return jobq__watch_find(params->watch, jobq__slice_text(name)) < params->watch->count;
     for (size_t i = 0; i < params->queue_count; i++)
-        if (jobq__slice_equal(params->queues[i], jobq__slice_text(payload)))
+        if (jobq__slice_equal(params->queues[i], jobq__slice_text(name)))
             return true;
     return false;
 }
@@ -48,28 +48,36 @@ typedef struct {
     bool control_changed; /* there is a new pause, restart or cancel request */
 } notifications;
 
-/* Consumes the notifications that libpq has received, and returns what they mean for this wait. A
- * payload's first character is its type. */
+/* A payload's first character is its type. The rest is a wakeup, or names a queue or job. */
+static void handle_notification(pgsql_store *store, const pgsql_wait *wait, const char *payload,
+                                notifications *seen)
+{
+    const char type = payload[0];
+    const char *subject = payload + 1;
+
+    if (type == PG_NOTIFY_CONTROL) {
+        seen->control_changed = true;
+    } else if (type == PG_NOTIFY_WAKEUP) {
+        if (is_awaited(wait, jobq__pgsql_wakeup_queue(subject)) &&
+            !jobq__pgsql_wakeup_start(store, subject))
+            seen->ready = true; /* there is no room for the timer, so fetch now */
+    } else if (type == PG_NOTIFY_ACKNOWLEDGED) {
+        jobq__pgsql_wakeup_cancel(store, subject);
+    } else if (type == PG_NOTIFY_READY) {
+        seen->ready |= is_awaited(wait, subject);
+    } else if (type == PG_NOTIFY_DELAYED) {
+        seen->due_earlier |= is_awaited(wait, subject);
+    }
+}
+
+/* Consumes the notifications that libpq has received, and returns what they mean for this wait. */
 static notifications drain_notifications(pgsql_store *store, const pgsql_wait *wait)
 {
     notifications seen = {false, false, false};
     PGnotify *notification;
 
     while ((notification = PQnotifies(store->conn)) != NULL) {
-        const char *payload = notification->extra;
-
-        if (payload[0] == PG_NOTIFY_CONTROL) {
-            seen.control_changed = true;
-        } else if (payload[0] == PG_NOTIFY_WAKEUP) {
-            if (is_awaited(wait, jobq__pgsql_wakeup_queue(payload + 1)) &&
-                !jobq__pgsql_wakeup_start(store, payload + 1))
-                seen.ready = true; /* there is no room for the timer, so fetch now */
-        } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED) {
-            jobq__pgsql_wakeup_cancel(store, payload + 1);
-        } else if (payload[0] && is_awaited(wait, payload + 1)) {
-            seen.ready |= payload[0] == PG_NOTIFY_READY;
-            seen.due_earlier |= payload[0] == PG_NOTIFY_DELAYED;
-        }
+        handle_notification(store, wait, notification->extra, &seen);
         PQfreemem(notification);
     }
     return seen;
@@ -113,16 +121,17 @@ static int sleep_once(pgsql_store *store, const pgsql_wait *wait, const pgsql_ti
         return jobq__error_wait_failed("postgresql");
     if (fds[FD_WAKE].revents)
         return PG_SLEEP_WOKEN;
-    if (fds[FD_SERVER].revents) {
+    if (fds[FD_SERVER].revents) { /* only after polling, so `seen` is still empty */
         if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
             return jobq__pgsql_connection_error(store, /* in_doubt */ false);
         seen = drain_notifications(store, wait);
     }
+
     now_us = jobq__clock_mono_us();
     seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
     if (seen.ready || now_us >= timers->due_us)
         return PG_SLEEP_JOBS;
-    if (seen.control_changed && wait->params->control_version)
+    if (seen.control_changed && wait->params->control_version) /* NULL = not interested */
         return PG_SLEEP_CONTROL;
     if (seen.due_earlier || now_us >= timers->next_check_us)
         return PG_SLEEP_CHECK;

@@ -35,7 +35,8 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* Pipelines the script that reads, pops or trims a range. */
+/* Pipelines the script that reads, pops or trims a range. The last argument is the end of the time
+ * range for a read, and otherwise limits how much one call deletes. */
 static void add_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range)
 {
     jobq__redis_begin_script(store, id, NULL, 0, /* argc */ 5);

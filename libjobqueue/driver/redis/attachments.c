@@ -24,8 +24,8 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
     jobq__redis_begin_script(store, RDS_SCRIPT_ATTACHMENTS, &params->queue, 1,
                              FIXED_ARGS + ARGS_PER_WRITE * params->write_count);
     jobq__redis_add_slice(conn, params->id);
-    jobq__redis_add_int(conn, params->only_new);
-    jobq__redis_add_int(conn, params->read);
+    jobq__redis_add_int(conn, params->only_new); /* write nothing if one of the keys exists */
+    jobq__redis_add_int(conn, params->read);     /* return all attachments */
     jobq__redis_add_slice(conn, params->awaited);
     if (params->worker.p)
         jobq__redis_add_consumer(store, params->worker);
@@ -52,9 +52,11 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
  * compares strings by the server's locale. */
 static int read_items(const rds_reply *fields, jobq_attachments *params)
 {
+    /* Keys and values alternate. Rounding up leaves room for a malformed reply's lone last key. */
+    const size_t pair_count = (fields->count + 1) / 2;
     rds_iter iter = {fields, 0};
 
-    params->items = jobq_batch_alloc(params->out, (fields->count + 1) / 2 * sizeof(jobq_kv));
+    params->items = jobq_batch_alloc(params->out, pair_count * sizeof(jobq_kv));
     if (!params->items)
         return jobq__error_nomem();
 

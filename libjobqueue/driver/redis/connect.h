@@ -10,20 +10,26 @@
 
 enum { RDS_DEFAULT_PORT = 6379 };
 
-/* The ACL rules that an account needs. */
+/* The ACL rules that an account needs, for error messages. The patterns have no closing brace, so
+ * that they match names that start with either "{PREFIX}" or "{PREFIX:queue}". */
 #define RDS_PRIVILEGES                                                                  \
     "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
     "~{PREFIX* &{PREFIX*"
 
-/* ---- connections (connect.c, handshake.c, open.c) -------------------------------------------- */
+/* ---- the store's own connection (connect.c, schema.c) ---------------------------------------- */
 
+/* An operation starts with this. It calls ensure_connected, and checks the schema version. */
+int jobq__redis_begin_operation(rds_store *store);
+/* Connects if necessary, and resets the pipeline and the store's arena. */
+int jobq__redis_ensure_connected(rds_store *store);
 /* Call after a write that must not be lost. If the sentinels have replaced the master that
  * acknowledged it, returns JOBQ_EUNKNOWN, which means that the write may or may not be stored. */
 int jobq__redis_confirm_master(rds_store *store);
-/* Connects if necessary, and resets the pipeline and the store's arena. */
-int jobq__redis_ensure_connected(rds_store *store);
-/* Calls jobq__redis_ensure_connected, and checks the schema version. */
-int jobq__redis_begin_operation(rds_store *store);
+void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
+bool jobq__redis_is_connected(const rds_store *store);
+
+/* ---- opening any connection (connect.c, handshake.c, open.c) --------------------------------- */
+
 /* The address in a DSN that names a single server. */
 int jobq__redis_dsn_address(const jobq_driver_config *config, rds_address *out);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
@@ -50,8 +56,6 @@ int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_han
 int64_t jobq__redis_connect_deadline(const rds_store *store);
 /* Pipelines AUTH, unless both the user and the password are absent. */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
-void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
-bool jobq__redis_is_connected(const rds_store *store);
 
 /* ---- server information (client/server.c) ---------------------------------------------------- */
 

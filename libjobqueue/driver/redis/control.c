@@ -156,7 +156,8 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jo
         if (job->failure_hook)
             jobq__redis_add_registration(store, job->failure_hook->queue, job->failure_hook->id);
 
-    /* Have maintenance visit each queue, to delete the dead jobs when their retention ends. */
+    /* Have maintenance visit each queue, to delete the dead jobs when their retention ends. The
+     * list has an entry per job. Repeating a queue is harmless, so only neighbours are compared. */
     for (size_t i = 0; i < queues->count; i++)
         if (i == 0 || !jobq__slice_equal(queues->names[i], queues->names[i - 1]))
             jobq__redis_schedule_maintenance(store, queues->names[i]);
@@ -172,7 +173,7 @@ static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
                                   .idempotency = RDS_NOT_IDEMPOTENT,
                                   .results = RDS_NEW_ARRAY(store, int, count),
                                   .count = count};
-    rds_routes routes = {0};
+    rds_routes routes = {0}; /* which queue has which job */
     int rc;
 
     if (!ids || !call.results)
@@ -201,7 +202,7 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
     /* The result JOBQ_EEXISTS means that the job is reserved. It now has a cancel request, unless
      * the call was only for waiting jobs or was withdrawing earlier requests. */
     for (size_t i = 0; i < count; i++)
-        if (jobs[i].result == JOBQ_EEXISTS && !jobs->only_waiting && !jobs->withdraws)
+        if (jobs[i].result == JOBQ_EEXISTS && !jobs[0].only_waiting && !jobs[0].withdraws)
             return notify_workers(store);
     return 0;
 }

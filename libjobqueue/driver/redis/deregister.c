@@ -17,6 +17,7 @@ typedef struct {
     bool has_jobs; /* the result: the worker has reserved jobs in some queue */
 } deregistration;
 
+/* jobq__redis_visit_queues() calls the next two functions for each queue. */
 static void add_deregister_script(const rds_visit *visit)
 {
     const deregistration *query = visit->context;
@@ -34,6 +35,8 @@ static int read_deregister_reply(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
+/* Removes the worker from the list of workers, and deletes its description and its set of queues
+ * with a lease. */
 static int delete_worker_keys(rds_store *store, jobq_slice worker)
 {
     jobq__redis_begin_command(&store->conn, "ZREM", 2);
@@ -88,7 +91,7 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {
     const rds_names *queues = &store->local.queues;
     bool *has_left = RDS_NEW_ARRAY(store, bool, queues->count);
-    rds_reply **was_kept; /* one reply for each idle queue */
+    rds_reply **replies; /* for each idle queue: 1 if the lease was kept, 0 if it was deleted */
     size_t next_reply = 0;
     int rc;
 
@@ -105,13 +108,13 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
          * the worker that it has lost them. */
         jobq__redis_add_int(&store->conn, /* keep if expired */ true);
     }
-    rc = jobq__redis_flush(store, &was_kept, RDS_IDEMPOTENT);
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
 
     for (size_t i = 0; i < queues->count; i++)
         if (is_watched_without_work(watch, queues->names[i]))
-            has_left[i] = was_kept[next_reply++]->integer == 0;
+            has_left[i] = replies[next_reply++]->integer == 0;
 
     /* This runs backwards, because the last queue takes the place of a removed one. */
     for (size_t i = queues->count; i-- > 0;) {

@@ -17,19 +17,20 @@ enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE
 enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
 enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };
 
+/* The server that is being checked. */
 typedef struct {
     rds_store *store;
-    jobq_diagnose_params *params;
-    rds_address address;
-    const char *info;
+    jobq_diagnose_params *params;           /* receives the findings */
+    rds_address address;                    /* set only on a Cluster */
+    const char *info;                       /* its reply to INFO */
     const char *appendfsync, *min_replicas; /* NULL if CONFIG GET is denied */
     bool in_cluster;
-} server_check;
+} server_state;
 
 /* ---- checks based on INFO -------------------------------------------------------------------- */
 
 /* Returns a NUL-terminated copy of the field, or "" if it is missing. */
-static const char *info_field(const server_check *server, const char *name)
+static const char *info_field(const server_state *server, const char *name)
 {
     const jobq_slice value = jobq__redis_info(server->info, name);
     const char *copy = jobq__arena_copy(&server->store->arena, value.p, value.n);
@@ -37,7 +38,7 @@ static const char *info_field(const server_check *server, const char *name)
     return copy ? copy : "";
 }
 
-static bool info_equals(const server_check *server, const char *name, const char *value)
+static bool info_equals(const server_state *server, const char *name, const char *value)
 {
     return strcmp(info_field(server, name), value) == 0;
 }
@@ -49,7 +50,7 @@ static bool info_equals(const server_check *server, const char *name, const char
                              (server)->address.host, (server)->address.port, ##__VA_ARGS__) \
          : jobq__add_finding((server)->params, severity, check, advice, fmt, ##__VA_ARGS__))
 
-static int check_eviction(server_check *server)
+static int check_eviction(server_state *server)
 {
     const char *policy = info_field(server, "maxmemory_policy");
     const char *advice = "set maxmemory-policy noeviction, so that pushes fail when memory is full";
@@ -67,7 +68,7 @@ static int check_eviction(server_check *server)
                   "maxmemory-policy is %s: the server may evict jobs when memory is full", policy);
 }
 
-static int check_memory(server_check *server)
+static int check_memory(server_state *server)
 {
     const int64_t max = strtoll(info_field(server, "maxmemory"), NULL, 10);
     const int64_t used = strtoll(info_field(server, "used_memory"), NULL, 10);
@@ -87,7 +88,7 @@ static int check_memory(server_check *server)
                   used >> 20, max >> 20);
 }
 
-static int check_durability(server_check *server)
+static int check_durability(server_state *server)
 {
     const char *sync = server->appendfsync;
 
@@ -110,7 +111,7 @@ static int check_durability(server_check *server)
                   strcmp(sync, "always") == 0 ? "" : " (a power failure may lose the last second)");
 }
 
-static int check_replicas(server_check *server)
+static int check_replicas(server_state *server)
 {
     const long replicas = strtol(info_field(server, "connected_slaves"), NULL, 10);
 
@@ -139,7 +140,7 @@ static const char *config_value(const rds_reply *reply)
     return reply->count == 2 && reply->item[1]->p ? reply->item[1]->p : NULL;
 }
 
-static int check_slots(const server_check *server, const rds_reply *reply)
+static int check_slots(const server_state *server, const rds_reply *reply)
 {
     const char *state = reply->p ? strstr(reply->p, "cluster_state:") : NULL;
 
@@ -152,7 +153,7 @@ static int check_slots(const server_check *server, const rds_reply *reply)
                   "cluster_state is fail: some slots have no master");
 }
 
-static int query_and_check(server_check *server, rds_conn *conn)
+static int query_and_check(server_state *server, rds_conn *conn)
 {
     const int64_t deadline = jobq__redis_connect_deadline(server->store);
     rds_reply *replies[REPLY_COUNT] = {NULL};
@@ -191,7 +192,7 @@ static int query_and_check(server_check *server, rds_conn *conn)
 
 /* Checks one server over a temporary connection. `address` is a Cluster master, whose failure
  * becomes a finding, or NULL for the store's only server, whose failure is an error. */
-static int check_server(server_check *server, const rds_address *address)
+static int connect_and_check(server_state *server, const rds_address *address)
 {
     const int64_t deadline = jobq__redis_connect_deadline(server->store);
     const jobq_slice no_key = {0};
@@ -213,49 +214,52 @@ static int check_server(server_check *server, const rds_address *address)
                   "%s", jobq_error_message(jobq_error_last()));
 }
 
-static int check_masters(server_check *server)
+static int check_masters(rds_store *store, jobq_diagnose_params *params)
 {
+    server_state server = {.store = store, .params = params, .in_cluster = store->cluster != NULL};
     rds_address masters[MAX_MASTERS];
     size_t n;
     int rc = 0;
 
-    if (!server->in_cluster)
-        return check_server(server, NULL);
-    n = jobq__redis_cluster_masters(server->store, masters, MAX_MASTERS);
+    if (!server.in_cluster)
+        return connect_and_check(&server, NULL);
+    n = jobq__redis_cluster_masters(store, masters, MAX_MASTERS);
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = check_server(server, &masters[i]);
+        rc = connect_and_check(&server, &masters[i]);
     return rc;
 }
 
 /* ---- schema, sentinels and keys -------------------------------------------------------------- */
 
-static int check_schema(server_check *server)
+static int check_schema(rds_store *store, jobq_diagnose_params *params)
 {
     jobq__schema schema = {0};
-    int rc = jobq__redis_query_schema(server->store, /* migrate */ false, &schema);
+    int rc = jobq__redis_query_schema(store, /* migrate */ false, &schema);
 
     if (rc == 0 && schema.version == 0)
-        return jobq__add_finding(server->params, NOTE, "schema", "run `jobqueue migrate`",
+        return jobq__add_finding(params, NOTE, "schema", "run `jobqueue migrate`",
                                  "there is no job store under this prefix yet");
-    /* A positive result means that the schema is current and no finding has been added. */
-    rc = rc ? rc : jobq__schema_diagnose(schema, "redis", server->params);
-    return rc <= 0 ? rc
-                   : jobq__add_finding(server->params, OK, "schema", NULL,
-                                       "schema version %" PRId64, schema.version);
+    if (rc != 0)
+        return rc;
+
+    rc = jobq__schema_diagnose(schema, "redis", params);
+    if (rc <= 0) /* an error, or 0 after reporting that the schema is not current */
+        return rc;
+    return jobq__add_finding(params, OK, "schema", NULL, "schema version %" PRId64, schema.version);
 }
 
-static int check_sentinels(server_check *server)
+static int check_sentinels(rds_store *store, jobq_diagnose_params *params)
 {
-    const rds_quorum quorum = jobq__redis_check_quorum(server->store->sentinel,
-                                                       jobq__redis_connect_deadline(server->store));
+    const rds_quorum quorum =
+        jobq__redis_check_quorum(store->sentinel, jobq__redis_connect_deadline(store));
 
     if (quorum.unreachable > 0)
-        jobq__add_finding(server->params, NOTE, "sentinel", "check that the sentinels are running",
+        jobq__add_finding(params, NOTE, "sentinel", "check that the sentinels are running",
                           "%zu of %zu sentinels in the DSN are unreachable", quorum.unreachable,
                           quorum.total);
     if (quorum.reached)
-        return jobq__add_finding(server->params, OK, "sentinel", NULL, "%s", quorum.message);
-    return jobq__add_finding(server->params, PROBLEM, "sentinel",
+        return jobq__add_finding(params, OK, "sentinel", NULL, "%s", quorum.message);
+    return jobq__add_finding(params, PROBLEM, "sentinel",
                              "start more sentinels: a failover requires a quorum", "%s",
                              quorum.message);
 }
@@ -279,20 +283,21 @@ static int report_damaged(const rds_visit *visit, const rds_reply *reply)
 
 /* Reports damaged keys: those that a script has renamed because they had the wrong type. Errors are
  * ignored, because the other checks report an outage. */
-static void check_keys(server_check *server)
+static void check_keys(rds_store *store, jobq_diagnose_params *params)
 {
     static const rds_visitor visitor = {
         .add_script = add_list_damaged, .read = report_damaged, .idempotency = RDS_IDEMPOTENT};
-    const rds_visit store_wide = {.store = server->store, .context = server->params};
+    const rds_visit store_wide = {.store = store, .context = params};
     rds_names queues = {0};
     rds_reply *reply;
     int rc;
 
+    /* A visit without a queue checks the store-wide keys. The keys of each queue follow. */
     add_list_damaged(&store_wide);
-    rc = jobq__redis_call(server->store, &reply, RDS_IDEMPOTENT);
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     rc = rc ? rc : report_damaged(&store_wide, reply);
-    rc = rc ? rc : jobq__redis_read_queue_set(server->store, ":queues", &queues);
-    rc = rc ? rc : jobq__redis_visit_queues(server->store, &visitor, &queues, server->params);
+    rc = rc ? rc : jobq__redis_read_queue_set(store, ":queues", &queues);
+    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &queues, params);
     if (rc < 0)
         jobq__error_clear();
 }
@@ -308,22 +313,21 @@ static int query_eviction(rds_store *store, jobq_diagnose_params *params)
     rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
     if (rc != 0 || reply->type != RDS_STRING)
         return rc;
-    return check_eviction(&(server_check){.store = store, .params = params, .info = reply->p});
+    return check_eviction(&(server_state){.store = store, .params = params, .info = reply->p});
 }
 
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 {
     rds_store *store = handle;
-    server_check server = {.store = store, .params = params, .in_cluster = store->cluster != NULL};
     int rc = jobq__redis_ensure_connected(store);
 
     if (params->eviction_only)
         return rc ? rc : query_eviction(store, params);
-    rc = rc ? rc : check_schema(&server);
-    rc = rc ? rc : check_masters(&server);
+    rc = rc ? rc : check_schema(store, params);
+    rc = rc ? rc : check_masters(store, params);
     if (rc == 0 && store->sentinel)
-        rc = check_sentinels(&server);
+        rc = check_sentinels(store, params);
     if (rc == 0)
-        check_keys(&server);
+        check_keys(store, params);
     return rc;
 }

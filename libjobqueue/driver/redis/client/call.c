@@ -11,7 +11,7 @@
 
 #define NONEXISTENT_KEY "!" /* a key suffix that nothing writes */
 
-/* ---- scripts --------------------------------------------------------------------------------- */
+/* ---- building commands ----------------------------------------------------------------------- */
 
 /* Starts an EVALSHA, to which the caller adds `argc` arguments. The script derives its key names
  * from KEYS, which holds "{prefix:queue}" for each of the n queues, or "{prefix}" if n is 0. */
@@ -37,6 +37,7 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
                                     : jobq__redis_prefix_key(store, NONEXISTENT_KEY));
 }
 
+/* Pipelines a GET of the store-wide key that consists of "{prefix}" and `suffix`. */
 void jobq__redis_add_get(rds_store *store, const char *suffix)
 {
     jobq__redis_begin_command(&store->conn, "GET", 1);
@@ -85,7 +86,9 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
     if (!starts || !retry_replies)
         return jobq__error_nomem();
 
-    memset(&conn->out, 0, sizeof(conn->out)); /* `sent` owns the old buffer now */
+    /* Build a new pipeline: a SCRIPT LOAD for each script, then a copy of each failed command.
+     * `sent` now owns the old pipeline, and `starts` has the offsets of its commands. */
+    memset(&conn->out, 0, sizeof(conn->out));
     jobq__redis_reset_pipeline(conn);
     jobq__redis_add_script_loads(conn);
     for (size_t i = 0; i < n; i++)
@@ -96,6 +99,7 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
             retry_count++;
         }
     jobq__buf_free(&sent);
+
     rc = jobq__redis_transact(conn, RDS_SCRIPTS, load_replies, reply_deadline(store));
     rc = rc ? rc : jobq__redis_receive(conn, retry_count, retry_replies, reply_deadline(store));
     for (size_t i = 0, k = 0; i < n && rc == 0; i++)
@@ -104,21 +108,27 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
     return rc;
 }
 
+static int single_server_round_trip(rds_store *store, rds_reply **replies, size_t n)
+{
+    const int rc = jobq__redis_transact(&store->conn, n, replies, reply_deadline(store));
+
+    if (rc != 0)
+        return rc;
+    for (size_t i = 0; i < n; i++)
+        if (lacks_script(replies[i]))
+            return load_scripts_and_retry(store, replies, n);
+    return 0;
+}
+
 /* Sends the pipeline and reads n replies. Error replies are left for the caller to handle. */
 int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
                            rds_idempotency idempotency)
 {
-    bool must_load = false;
     int rc;
 
     jobq__arena_reset(&store->conn.arena);
     rc = store->cluster ? jobq__redis_cluster_round_trip(store, replies, n)
-                        : jobq__redis_transact(&store->conn, n, replies, reply_deadline(store));
-    /* The Cluster client loads missing scripts itself. */
-    for (size_t i = 0; i < n && rc == 0 && !store->cluster; i++)
-        must_load = must_load || lacks_script(replies[i]);
-    if (rc == 0 && must_load)
-        rc = load_scripts_and_retry(store, replies, n);
+                        : single_server_round_trip(store, replies, n);
     if (rc < 0)
         return fail_round_trip(store, rc, idempotency);
     jobq__redis_reset_pipeline(&store->conn);

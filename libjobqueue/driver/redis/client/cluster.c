@@ -26,18 +26,24 @@
 
 /* While nodes do not respond, another one is queried for the slot table at this interval. */
 enum { QUERY_INTERVAL_MS = 1000 };
-enum { RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OWNER = 0xffff };
+/* The first resends follow at once. Later ones, as while a slot migrates, follow after a delay. */
+enum { IMMEDIATE_RESENDS = 5, RESEND_DELAY_MS = 20 };
+enum { NO_OWNER = 0xffff };
 
 typedef struct {
     rds_address address;
     rds_conn conn;
+    bool is_master;     /* owns at least one slot */
+    bool needs_scripts; /* load the scripts before the next command */
+
+    /* Its current request. */
+    bool is_connecting;     /* the request starts with the handshake */
+    bool awaits_slot_table; /* the request ends with CLUSTER SLOTS */
     rds_handshake handshake;
-    bool is_connecting;     /* its request starts with the handshake */
-    bool awaits_slot_table; /* its request ends with CLUSTER SLOTS */
-    bool is_master;         /* owns at least one slot */
-    bool needs_scripts;     /* load the scripts before the next command */
-    bool has_commands;      /* a pending command is assigned to it */
-    size_t reply_count;     /* replies that send_and_receive() expects from it */
+
+    /* Its part in the current attempt of a round trip. */
+    bool has_commands;  /* step 1 has assigned a command to it */
+    size_t reply_count; /* replies that step 2 expects from it */
     rds_reply **replies;
 } cluster_node;
 
@@ -49,6 +55,7 @@ struct rds_cluster {
     bool has_slot_table;       /* the slot table is loaded and not known to be stale */
 };
 
+/* One of the caller's commands that has no final reply yet. */
 typedef struct {
     size_t command_index;     /* index in the pipeline */
     cluster_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
@@ -65,9 +72,13 @@ static cluster_node *find_or_add_node(rds_cluster *cluster, const rds_address *a
     for (size_t i = 0; i < cluster->count; i++)
         if (jobq__redis_same_address(&cluster->nodes[i]->address, address))
             return cluster->nodes[i];
-    node = cluster->count < NO_OWNER ? jobq__zalloc(sizeof(*node)) : NULL;
-    nodes =
-        node ? jobq__realloc(cluster->nodes, (cluster->count + 1) * sizeof(cluster_node *)) : NULL;
+    if (cluster->count >= NO_OWNER)
+        return NULL;
+
+    node = jobq__zalloc(sizeof(*node));
+    if (!node)
+        return NULL;
+    nodes = jobq__realloc(cluster->nodes, (cluster->count + 1) * sizeof(cluster_node *));
     if (!nodes) {
         jobq__free(node);
         return NULL;
@@ -226,7 +237,7 @@ static int query_next_node(rds_store *store)
             continue;
         if (connect_node(store, node) < 0)
             return jobq__error_code();
-        if (!node->is_connecting)
+        if (!node->is_connecting) /* otherwise the query joins the handshake's request */
             jobq__redis_request_start(&node->conn);
         jobq__arena_reset(&node->conn.arena);
         jobq__redis_begin_command(&node->conn, "CLUSTER SLOTS", 0);
@@ -392,7 +403,7 @@ static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sen
 
 /* Returns false if the reply is final. Otherwise notes what must change before the command is
  * resent (its node, or the loaded scripts), and returns true. */
-static bool prepare_retry(rds_store *store, pending_command *entry, const rds_reply *reply)
+static bool prepare_resend(rds_store *store, pending_command *entry, const rds_reply *reply)
 {
     rds_cluster *cluster = store->cluster;
     long slot = 0;
@@ -440,7 +451,8 @@ static jobq_slice encoded_command(const rds_conn *conn, size_t i)
     return jobq__slice(conn->out.p + conn->starts[i], end - conn->starts[i]);
 }
 
-/* WAIT has no key. It belongs on the connection of the command before it. */
+/* WAIT returns how many replicas have received the connection's earlier writes. It has no key, and
+ * must go to the same node as the command before it. */
 static bool is_wait(jobq_slice command)
 {
     static const char head[] = "*3\r\n$4\r\nWAIT\r\n";
@@ -511,14 +523,16 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n,
             break;
         rc = await_node(store, query_at_ms, &ended);
         if (ended) {
-            /* The failure of a node that was only asked for the slot table is ignored. */
+            /* The request may have brought a new slot table. If it has failed, that matters only
+             * for a node with commands. */
             if (rc == 0 || !ended->has_commands)
                 rc = assign_and_start_connecting(store, pending, n);
-        } else if (query_at_ms == deadline_ms) {
+        } else if (query_at_ms == deadline_ms) { /* the wait lasted until the deadline */
             rc = jobq__redis_request_time_out(&awaited->conn);
         } else {
-            /* Querying a node frees its earlier replies. After the first attempt, those include
-             * the replies to the commands that succeeded, which the caller has yet to read. */
+            /* QUERY_INTERVAL_MS has passed, so ask another node for the slot table. That frees the
+             * node's earlier replies, so it is safe only in the first attempt. Later, the node may
+             * hold final replies that the caller has yet to read. */
             if (is_first_attempt && is_needed_node_connecting(store->cluster))
                 query_next_node(store);
             query_at_ms = next_query_time(deadline_ms);
@@ -591,24 +605,25 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
 static size_t collect_replies(rds_store *store, pending_command *pending, size_t n,
                               rds_reply **replies)
 {
-    size_t retry_count = 0;
+    size_t resend_count = 0;
     bool resends_previous = false;
 
     for (size_t i = 0; i < n; i++) {
         pending_command entry = pending[i];
         rds_reply *reply = entry.node->replies[entry.reply_index];
-        /* While a slot moves, a write may be on either node, so WAIT must succeed on both. */
+        /* In "write A, write B, WAIT", the slot may move after A, so that B is resent to another
+         * node. WAIT must then succeed there too. If it has already failed, that is final. */
         const bool must_wait_again = resends_previous &&
                                      is_wait(encoded_command(&store->conn, entry.command_index)) &&
                                      reply->integer >= store->wait_replicas;
-        const bool resends = prepare_retry(store, &entry, reply) || must_wait_again;
+        const bool resends = prepare_resend(store, &entry, reply) || must_wait_again;
 
         replies[entry.command_index] = reply;
         if (resends)
-            pending[retry_count++] = entry;
+            pending[resend_count++] = entry;
         resends_previous = resends;
     }
-    return retry_count;
+    return resend_count;
 }
 
 /* Runs the n commands in store->conn, which on a Cluster is only a buffer without a socket. */
@@ -637,8 +652,8 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
         pending_count = collect_replies(store, pending, pending_count, replies);
         if (pending_count > 0 && jobq__clock_mono_ms() >= deadline)
             return 0; /* the last error replies are final */
-        if (pending_count > 0 && attempt >= IMMEDIATE_RETRIES)
-            poll(NULL, 0, RETRY_DELAY_MS);
+        if (pending_count > 0 && attempt >= IMMEDIATE_RESENDS)
+            poll(NULL, 0, RESEND_DELAY_MS);
     }
     return rc;
 }

@@ -18,10 +18,10 @@
 
 enum {
     SENTINEL_PORT = 26379,
-    RECHECK_TIMEOUT_MS = 1000, /* per sentinel, for a routine query while the master works */
-    MIN_EXTRA_WAIT_MS = 250,   /* for the other sentinels, once one has replied */
-    PROMOTION_WAIT_MS = 3000,  /* for a failover to name the new master */
-    RECHECK_MS = 10000,        /* between queries, in case a subscription has died silently */
+    RECHECK_TIMEOUT_MS = 1000,   /* what each sentinel adds to the timeout of a routine query */
+    MIN_EXTRA_WAIT_MS = 250,     /* for the other sentinels, once one has replied */
+    PROMOTION_WAIT_MS = 3000,    /* for a failover to name the new master */
+    RECHECK_INTERVAL_MS = 10000, /* between routine queries; a subscription can die silently */
     MAX_SENTINELS = 16,
 };
 
@@ -135,8 +135,12 @@ static int await_sentinel(rds_conn *conns, size_t count, int64_t deadline_ms, si
     if (n == 0)
         return 0;
     rc = jobq__redis_request_wait(waiting, n, deadline_ms, &ended);
-    *index_out = (size_t)(waiting[ended < n ? ended : 0] - conns);
-    return ended < n ? rc : jobq__redis_request_time_out(waiting[0]);
+    if (ended == n) { /* the deadline has passed, so each call now gives up on one request */
+        ended = 0;
+        rc = jobq__redis_request_time_out(waiting[ended]);
+    }
+    *index_out = (size_t)(waiting[ended] - conns);
+    return rc;
 }
 
 static int check_access(const rds_address *address, const rds_reply *reply)
@@ -215,6 +219,12 @@ static int read_report(rds_sentinels *sentinels, size_t index, master_report *ou
     return 0;
 }
 
+/* Within one epoch, a sentinel that knows of a starting failover is ahead of the others. */
+static bool is_newer(const master_report *report, const master_report *other)
+{
+    return report->epoch > other->epoch || (report->epoch == other->epoch && report->promoting);
+}
+
 /* Queries all sentinels at once, and sets *newest to the most recent report. Fails only if none
  * gives a valid one. After the first report, the others get only a little more time (more on a slow
  * network), so that a dead sentinel does not delay every query until the deadline. */
@@ -222,7 +232,7 @@ static int query_all(rds_sentinels *sentinels, master_report *newest, int64_t de
 {
     const int64_t started_ms = jobq__clock_mono_ms();
     bool has_reply = false;
-    int rc = JOBQ_ECONNECT;
+    int rc = JOBQ_ECONNECT; /* if every sentinel fails, the last failure is returned */
 
     for (size_t i = 0; i < sentinels->count; i++)
         rc = start_query(sentinels, i);
@@ -231,7 +241,7 @@ static int query_all(rds_sentinels *sentinels, master_report *newest, int64_t de
         size_t index;
         const int result = await_sentinel(sentinels->conns, sentinels->count, deadline_ms, &index);
 
-        if (index == sentinels->count)
+        if (index == sentinels->count) /* no request is left */
             break;
         rc = result ? result : read_report(sentinels, index, &report);
         if (rc < 0)
@@ -243,8 +253,7 @@ static int query_all(rds_sentinels *sentinels, master_report *newest, int64_t de
             deadline_ms = jobq__earliest(deadline_ms,
                                          now_ms + MIN_EXTRA_WAIT_MS + sentinels->response_ms / 4);
         }
-        if (!has_reply || report.epoch > newest->epoch ||
-            (report.epoch == newest->epoch && report.promoting))
+        if (!has_reply || is_newer(&report, newest))
             *newest = report;
         has_reply = true;
     }
@@ -281,7 +290,7 @@ static bool wait_for_event(rds_sentinels *sentinels, int64_t deadline_ms)
 int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
                             int64_t deadline_ms)
 {
-    const int64_t give_up_ms =
+    const int64_t promotion_deadline_ms =
         jobq__earliest(jobq__clock_mono_ms() + PROMOTION_WAIT_MS, deadline_ms);
     master_report report = {0};
     int rc;
@@ -296,8 +305,8 @@ int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_add
      * failover takes too long, the old master stays in use. */
     do
         rc = query_all(sentinels, &report, deadline_ms);
-    while (rc == 0 && report.promoting && jobq__clock_mono_ms() < give_up_ms &&
-           wait_for_event(sentinels, give_up_ms));
+    while (rc == 0 && report.promoting && jobq__clock_mono_ms() < promotion_deadline_ms &&
+           wait_for_event(sentinels, promotion_deadline_ms));
     if (rc == 0)
         *out = report.master;
     return rc;
@@ -312,7 +321,7 @@ bool jobq__redis_sentinels_have_event(rds_sentinels *sentinels)
 
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
 {
-    return jobq__clock_mono_ms() - sentinels->checked_ms >= RECHECK_MS ||
+    return jobq__clock_mono_ms() - sentinels->checked_ms >= RECHECK_INTERVAL_MS ||
            jobq__redis_sentinels_have_event(sentinels);
 }
 
@@ -323,6 +332,7 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
     rds_quorum quorum = {.total = sentinels->count, .message = "no sentinel is reachable"};
     rds_conn conns[MAX_SENTINELS];
     size_t index = 0;
+    bool has_answer = false;
 
     for (size_t i = 0; i < sentinels->count; i++) {
         conns[i] = (rds_conn){.fd = -1};
@@ -334,9 +344,10 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
     for (size_t i = 0; i < sentinels->count; i++) {
         if (conns[i].fd < 0) {
             quorum.unreachable++;
-        } else if (quorum.unreachable == i) { /* the first reachable one */
+        } else if (!has_answer) {
             const rds_reply *reply = conns[i].request.replies[conns[i].request.reply_count - 1];
 
+            has_answer = true;
             quorum.reached = reply->type == RDS_STATUS;
             snprintf(quorum.message, sizeof(quorum.message), "%s", reply->p ? reply->p : "");
         }

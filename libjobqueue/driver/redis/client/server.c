@@ -15,16 +15,22 @@
 
 enum { MIN_VERSION = 60200 }; /* 6.2.0, as read_version() encodes it */
 
+/* Returns NULL after the last line. */
+static const char *next_line(const char *line)
+{
+    const char *newline = strchr(line, '\n');
+
+    return newline ? newline + 1 : NULL;
+}
+
 /* Returns the value in the line "name:value" of an INFO reply, or an empty slice. */
 jobq_slice jobq__redis_info(const char *info, const char *name)
 {
     const size_t n = strlen(name);
 
-    for (const char *p = info; p; p = *p ? p + 1 : NULL) {
-        if (strncmp(p, name, n) == 0 && p[n] == ':')
-            return jobq__slice(p + n + 1, strcspn(p + n + 1, "\r\n"));
-        p += strcspn(p, "\n");
-    }
+    for (const char *line = info; line; line = next_line(line))
+        if (strncmp(line, name, n) == 0 && line[n] == ':')
+            return jobq__slice(line + n + 1, strcspn(line + n + 1, "\r\n"));
     return jobq__slice("", 0);
 }
 
@@ -42,7 +48,7 @@ static int read_version(const char *info)
     for (int i = 0; i < 3; i++) {
         char *end;
 
-        version = version * 100 + strtol(p, &end, 10) % 1000;
+        version = version * 100 + strtol(p, &end, 10) % 1000; /* so that garbage cannot overflow */
         p = *end == '.' ? end + 1 : end;
     }
     return (int)version;
@@ -96,7 +102,7 @@ static int check_version_and_mode(const char *info, bool cluster)
 int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time)
 {
     rds_iter iter = {time, 0};
-    int64_t now_s, uptime_s, now_us;
+    int64_t now_s, uptime_s, now_us, started_at_ms;
     int rc;
 
     if (jobq__redis_is_error(info, "NOPERM"))
@@ -106,11 +112,14 @@ int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_
     rc = check_version_and_mode(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;
+
     uptime_s = info_int(info->p, "uptime_in_seconds");
     /* The clock in INFO is preferred to TIME, because it was read together with the uptime. */
     now_us = info_int(info->p, "server_time_usec");
     now_s = now_us ? now_us / 1000000 : jobq__redis_next_int(&iter);
-    if (!store->cluster || store->started_at_ms < (now_s - uptime_s) * 1000)
-        store->started_at_ms = (now_s - uptime_s) * 1000; /* on a Cluster, the latest start */
+    started_at_ms = (now_s - uptime_s) * 1000;
+    /* On a Cluster, the node that started last counts. */
+    if (!store->cluster || started_at_ms > store->started_at_ms)
+        store->started_at_ms = started_at_ms;
     return 0;
 }

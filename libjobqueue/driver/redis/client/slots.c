@@ -39,6 +39,7 @@ jobq_slice jobq__redis_key_of(const char *command, size_t n)
 {
     const char *p = memchr(command, '\n', n), *end = command + n;
 
+    /* Each argument is "$LENGTH\r\nBYTES\r\n". Between arguments, p is at the preceding \n. */
     while (p && ++p < end && *p == '$') {
         size_t length = 0;
 
@@ -54,30 +55,41 @@ jobq_slice jobq__redis_key_of(const char *command, size_t n)
     return jobq__slice(NULL, 0);
 }
 
+static bool parse_port(const char *text, size_t length, int64_t *port_out)
+{
+    return jobq__str_int(text, length, port_out) && *port_out >= 1 && *port_out <= PORT_MAX;
+}
+
 /* Parses the first "host", "host:port" or "[ipv6]:port" of a comma-separated list, and advances
  * *list past it. Returns false if it is invalid. */
 bool jobq__redis_next_address(const char **list, int default_port, rds_address *out)
 {
-    size_t n = strcspn(*list, ","), host_n;
-    const char *p = *list, *colon = NULL;
+    const char *entry = *list, *host = entry, *colon = NULL;
+    const size_t length = strcspn(entry, ",");
+    const bool is_ipv6 = entry[0] == '[';
+    size_t host_length = length;
     int64_t port = default_port;
 
-    *list += n + (p[n] == ',');
-    for (size_t i = 0; i < n; i++)
-        if (p[i] == ':' && (p[0] != '[' || p[i - 1] == ']')) /* not inside an IPv6 address */
-            colon = p + i;
-    host_n = colon ? (size_t)(colon - p) : n;
-    if (colon && (!jobq__str_int(colon + 1, n - host_n - 1, &port) || port < 1 || port > PORT_MAX))
-        return false;
-    if (host_n >= 2 && p[0] == '[' && p[host_n - 1] == ']') {
-        p++;
-        host_n -= 2;
+    *list += entry[length] == ',' ? length + 1 : length;
+
+    for (size_t i = 0; i < length; i++)
+        if (entry[i] == ':' && (!is_ipv6 || entry[i - 1] == ']'))
+            colon = entry + i;
+    if (colon) {
+        host_length = (size_t)(colon - entry);
+        if (!parse_port(colon + 1, length - host_length - 1, &port))
+            return false;
     }
-    if (host_n == 0 || host_n >= sizeof(out->host))
+
+    if (is_ipv6 && host_length >= 2 && host[host_length - 1] == ']') { /* strip the brackets */
+        host++;
+        host_length -= 2;
+    }
+    if (host_length == 0 || host_length >= sizeof(out->host))
         return false;
 
-    memcpy(out->host, p, host_n);
-    out->host[host_n] = '\0';
+    memcpy(out->host, host, host_length);
+    out->host[host_length] = '\0';
     out->port = (int)port;
     return true;
 }

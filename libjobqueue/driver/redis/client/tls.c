@@ -176,9 +176,12 @@ static int load_files(rds_tls_settings *settings, SSL_CTX *context)
     const jobq_driver_config *config = settings->config;
     const char *key = config->key ? config->key : config->cert;
     const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
-    const bool ok = config->ca ? SSL_CTX_load_verify_locations(context, ca, NULL) == 1
-                               : !config->verify || use_system_cas(settings, ca, context);
+    bool ok = true;
 
+    if (config->ca)
+        ok = SSL_CTX_load_verify_locations(context, ca, NULL) == 1;
+    else if (config->verify)
+        ok = use_system_cas(settings, ca, context);
     if (!ok)
         return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot load the CA certificates", ca ? ca : "");
     if (config->cert && SSL_CTX_use_certificate_chain_file(context, config->cert) != 1)

@@ -74,8 +74,8 @@ void jobq__redis_reset_pipeline(rds_conn *conn)
     conn->out_sent = conn->commands = 0;
 }
 
-/* Writes n in decimal so that it ends just before `end`, and returns its start. This runs for every
- * argument, so it avoids snprintf(). */
+/* Writes n in decimal so that it ends just before `end`, and returns its start. This runs for the
+ * length of every argument, so it avoids snprintf(). */
 char *jobq__redis_format_backwards(char *end, uint64_t n)
 {
     do {
@@ -97,6 +97,15 @@ static void add_length_line(jobq__buf *out, char type, uint64_t length)
     jobq__buf_add(out, start, (size_t)(end - start));
 }
 
+static size_t count_words(const char *words)
+{
+    size_t count = 1;
+
+    for (const char *p = words; *p; p++)
+        count += *p == ' ';
+    return count;
+}
+
 /* Starts a command with the space-separated `words`. The caller then adds `argc` arguments. An
  * allocation failure is reported when the pipeline is sent. */
 void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
@@ -113,12 +122,15 @@ void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
         conn->commands_capacity = size;
     }
     conn->starts[conn->commands++] = conn->out.n;
-    for (const char *p = words; *p; p++)
-        argc += *p == ' ';
-    add_length_line(&conn->out, '*', argc + 1); /* n spaces separate n + 1 words */
-    for (size_t n; *words; words += n + (words[n] == ' ')) {
-        n = strcspn(words, " ");
-        jobq__redis_add_arg(conn, words, n);
+
+    add_length_line(&conn->out, '*', count_words(words) + argc);
+    while (*words) {
+        const size_t length = strcspn(words, " ");
+
+        jobq__redis_add_arg(conn, words, length);
+        words += length;
+        if (*words == ' ')
+            words++;
     }
 }
 
@@ -195,7 +207,10 @@ bool jobq__redis_is_stale(rds_conn *conn)
 
     if (poll(&p, 1, 0) == 0)
         return false;
-    return !conn->tls || read_some(conn, &events) >= 0 || !is_transient(errno);
+    if (!conn->tls)
+        return true;
+    /* OpenSSL consumes a control message, and the read then fails with EAGAIN. */
+    return read_some(conn, &events) >= 0 || !is_transient(errno);
 }
 
 /* Writes part of the pipeline, or waits until that is possible. While waiting it also reads,
