@@ -181,10 +181,10 @@ static void add_counts(jobq_metrics *cell, const jobq__ended_attempt *attempt, u
      * fail the job at its next delivery for having too many attempts, without running it. */
     const bool is_retry = attempt->counters.failures + attempt->counters.crashes > 0;
 
-    cell->counts[JOBQ_METRIC_DONE] += flags == IS_DONE;
+    cell->counts[JOBQ_METRIC_DONE] += (flags & IS_DONE) != 0;
     cell->counts[JOBQ_METRIC_FAILED] += (flags & IS_FAILURE) != 0;
-    cell->counts[JOBQ_METRIC_CRASHED] += flags == IS_CRASH;
-    cell->counts[JOBQ_METRIC_RELEASED] += flags == IS_RELEASE;
+    cell->counts[JOBQ_METRIC_CRASHED] += (flags & IS_CRASH) != 0;
+    cell->counts[JOBQ_METRIC_RELEASED] += (flags & IS_RELEASE) != 0;
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (flags & IS_TIMEOUT) != 0;
     cell->counts[JOBQ_METRIC_RETRIED] += is_retry && (flags & (IS_DONE | IS_FAILURE | IS_CRASH));
 }
@@ -229,9 +229,13 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
     return ready_at_ms > 0 && ready_at_ms < now_ms ? now_ms - ready_at_ms : 0;
 }
 
+/* ---- sampling backlogs ----------------------------------------------------------------------- */
+
 /* Records the backlog (waiting and reserved jobs) of each queue whose sample is due, and returns
- * when to call again. So that the caller can do other work, this returns the current time
- * after SAMPLING_MAX_MS or, with `one_queue`, as soon as one queue has needed the store. */
+ * when to call again.
+ *
+ * The caller cannot start jobs meanwhile. This therefore stops after SAMPLING_MAX_MS or, with
+ * `one_queue`, after the first queue that was queried. It then asks to be called again at once. */
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
                                       const jobq_slice *queues, size_t count, bool one_queue)
 {

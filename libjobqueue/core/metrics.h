@@ -22,7 +22,7 @@
 
 /* All that has been counted but not written yet. Zero-initialise it. */
 typedef struct {
-    jobq__metrics_cell *cells;
+    jobq__metrics_cell *cells; /* each has the counts of one queue in one minute */
     size_t count, capacity;
     size_t last_push_cell, last_outcome_cell; /* indexes that a lookup tries first */
     int64_t flush_at_ms;                      /* monotonic; 0 if no flush is scheduled */

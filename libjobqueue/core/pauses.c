@@ -9,6 +9,8 @@
  *
  * The end of a pause (`until_ms`) is a time on the store's clock, 0 for "until resumed", or
  * JOBQ__NOT_PAUSED (-1). A pause without a queue name is global: it applies to all queues.
+ *
+ * A jobq_queue is the application's handle for the whole store, and not a single queue.
  */
 #include "core/pauses.h"
 
@@ -18,6 +20,8 @@
 #include "util/error.h"
 
 enum { POLL_MS = 500 /* used when no fetch reports the control version */ };
+
+/* ---- evaluating the list of pauses ----------------------------------------------------------- */
 
 /* Returns the later of two expiry times, where 0 means "never". */
 static int64_t later_expiry(int64_t a, int64_t b)
@@ -31,12 +35,17 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignor
 {
     int64_t until_ms = JOBQ__NOT_PAUSED;
 
-    for (const jobq_pause *pause = pauses; pause; pause = pause->next)
-        if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !ignore_global)
+    for (const jobq_pause *pause = pauses; pause; pause = pause->next) {
+        const bool is_global = !pause->queue.p;
+        const bool applies = is_global ? !ignore_global : jobq__slice_equal(pause->queue, queue);
+
+        if (applies)
             until_ms = later_expiry(until_ms, pause->until_ms);
+    }
     return until_ms;
 }
 
+/* Returns "web-1" for the name ",stop,web-1" and the prefix ",stop,". NULL means no match. */
 const char *jobq__pause_target(const jobq_pause *pause, const char *prefix)
 {
     const char *name = pause->queue.p;
@@ -73,6 +82,9 @@ jobq__worker_requests jobq__worker_requests_of(const jobq_pause *pauses, const c
     return requests;
 }
 
+/* ---- storing a pause ------------------------------------------------------------------------- */
+
+/* The attribution says who has paused the queue, and why. */
 int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution)
 {
     jobq__error_clear();
@@ -103,58 +115,67 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
     return jobq__count_if_failed(queue, rc);
 }
 
-/* Reloads the cache if it is outdated. `control_version` is negative if the caller does not know
- * it. */
+/* ---- the cache ------------------------------------------------------------------------------- */
+
+/* A caller whose queues are all paused does not fetch jobs, and so does not know the control
+ * version. It passes -1, and the cache then expires by age. */
+static bool is_current(const jobq__pause_cache *cache, int64_t control_version, int64_t mono_ms)
+{
+    if (!cache->known)
+        return false;
+    if (control_version < 0)
+        return mono_ms - cache->read_mono_ms < POLL_MS;
+    return control_version == cache->control_version;
+}
+
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
 {
-    jobq__pause_cache *pauses = &queue->pauses;
-    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &pauses->batch};
-    const int64_t now = jobq__clock_mono_ms();
+    jobq__pause_cache *cache = &queue->pauses;
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &cache->batch};
     int rc;
 
-    if (pauses->known && (control_version < 0 ? now - pauses->read_mono_ms < POLL_MS
-                                              : control_version == pauses->control_version))
+    if (is_current(cache, control_version, jobq__clock_mono_ms()))
         return 0;
-    pauses->known = false;
-    pauses->first = NULL;
+    cache->known = false;
+    cache->first = NULL;
     jobq__batch_reset(control.out);
     rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
     if (rc < 0)
         return rc;
-    *pauses = (jobq__pause_cache){.batch = pauses->batch,
-                                  .first = control.pauses,
-                                  .control_version = control.control_version,
-                                  .known = true,
-                                  .read_mono_ms = jobq__clock_mono_ms(),
-                                  .store_ms = control.now_ms};
+    *cache = (jobq__pause_cache){.batch = cache->batch,
+                                 .first = control.pauses,
+                                 .control_version = control.control_version,
+                                 .known = true,
+                                 .read_mono_ms = jobq__clock_mono_ms(),
+                                 .store_ms = control.now_ms};
     if (control.pauses) {
         char id[JOBQ__WORKER_ID_SIZE];
 
         /* Find out whether this process is paused. Any id that it generates matches the same
          * targets. */
         jobq__id_new_worker(id);
-        pauses->caller_until_ms = jobq__worker_requests_of(control.pauses, id).paused_until_ms;
+        cache->caller_until_ms = jobq__worker_requests_of(control.pauses, id).paused_until_ms;
     }
     return 0;
 }
 
-static int64_t store_now_ms(const jobq__pause_cache *pauses)
+static int64_t store_now_ms(const jobq__pause_cache *cache)
 {
-    return pauses->store_ms + jobq__clock_mono_ms() - pauses->read_mono_ms;
+    return cache->store_ms + jobq__clock_mono_ms() - cache->read_mono_ms;
 }
 
 bool jobq__pauses_apply_to_caller(const jobq_queue *queue)
 {
-    const jobq__pause_cache *pauses = &queue->pauses;
+    const jobq__pause_cache *cache = &queue->pauses;
 
-    return pauses->first && jobq__pause_is_active(pauses->caller_until_ms, store_now_ms(pauses));
+    return cache->first && jobq__pause_is_active(cache->caller_until_ms, store_now_ms(cache));
 }
 
 bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name)
 {
-    const jobq__pause_cache *pauses = &queue->pauses;
+    const jobq__pause_cache *cache = &queue->pauses;
 
-    return pauses->first &&
-           jobq__pause_is_active(jobq__pause_until(pauses->first, name, /* ignore_global */ false),
-                                 store_now_ms(pauses));
+    return cache->first &&
+           jobq__pause_is_active(jobq__pause_until(cache->first, name, /* ignore_global */ false),
+                                 store_now_ms(cache));
 }

@@ -97,7 +97,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_spare_worker(queue);
     }
-    jobq_queue_free(queue->saved_original);
+    jobq_queue_free(queue->saved_original); /* set while a test uses a memory store instead */
     jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);
@@ -133,9 +133,9 @@ void jobq__queue_flush_due_metrics(jobq_queue *queue)
 /* Loops because each write is limited in size. */
 void jobq__queue_flush_metrics(jobq_queue *queue)
 {
-    while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) &&
-           flush_metrics_batch(queue)) {
-    }
+    while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) != 0 /* not empty */)
+        if (!flush_metrics_batch(queue))
+            break;
 }
 
 /* jobq_queue_reserve registers its caller as a worker, and keeps that registration (spare_worker)
@@ -210,6 +210,7 @@ int64_t jobq_queue_ping(jobq_queue *queue)
     return rc < 0 ? jobq__count_if_failed(queue, rc) : elapsed_us;
 }
 
+/* Lets an application's tests move the clock of a memory store forward. */
 int jobq_queue_advance_time(jobq_queue *queue, int64_t ms)
 {
     jobq__error_clear();

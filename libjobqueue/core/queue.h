@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_queue, the application's handle to a store.
+ * Internals of jobq_queue, the application's handle to a store and all named queues in it.
  *
  * A view is a handle that pushes through the application's own database connection. It is derived
  * from an ordinary handle, its parent (client/view.c).
@@ -53,8 +53,9 @@ enum {
  * registration holds no job, it is spare, and the next call reuses it. */
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
-    int64_t lease_ms, until_mono_ms;
-    int64_t fork_generation; /* jobq__fork_generation() in the process that created it */
+    int64_t lease_ms;              /* the length of its lease */
+    int64_t until_mono_ms;         /* when that lease ends */
+    int64_t fork_generation;       /* jobq__fork_generation() in the process that created it */
 } jobq__spare_worker;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
@@ -69,32 +70,45 @@ typedef struct {
 
 struct jobq_queue {
     jobq__store *store;
-    jobq_queue *parent;  /* NULL unless this is a view (client/view.c) */
-    bool in_transaction; /* of a view: the application may have a transaction open */
-    jobq_conf *conf;     /* the connection options */
-    /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
-    jobq_conf *base_conf;
-    jobq_queue *saved_original; /* the state that jobq_queue_use_memory restores, or NULL */
+    jobq_conf *conf; /* the connection options */
     int64_t counters[JOBQ__COUNTERS];
-    jobq_batch batch; /* reusable memory for the records that a store call returns */
-    jobq_push *items; /* reusable buffer for jobq_queue_push_many */
-    size_t item_capacity;
-    jobq__spare_worker spare_worker;
-    jobq__heartbeat_list *heartbeats; /* created on first use */
-    jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
-    /* A cache for views: ids of the application's connections that lead to the store's database. */
+    jobq_eraser eraser;           /* a framework's callbacks for erasing its own data about jobs */
+
+    /* ---- memory that each call reuses -------------------------------------------------------- */
+
+    jobq_batch batch; /* for the records that the store returns */
+    jobq_push *items; /* for jobq_queue_push_many */
+    size_t item_capacity;
+
+    /* ---- for pointing the handle to another store (queue_switch.c) --------------------------- */
+
+    /* The caller's options, without those of the configured connection. NULL if it gave a DSN. */
+    jobq_conf *base_conf;
+    jobq_queue *saved_original; /* the real handle while a test uses a memory store, or NULL */
+
+    /* ---- for views --------------------------------------------------------------------------- */
+
+    jobq_queue *parent;  /* NULL unless this is a view */
+    bool in_transaction; /* the application may have a transaction open on this view's connection */
+    /* The ids of the application's connections that were found to lead to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
-    /* The worker id of a reserve call whose reply was lost, and which may thus hold a job, or
-     * "". */
+
+    /* ---- for an application that takes jobs with jobq_queue_reserve, without a worker -------- */
+
+    jobq__spare_worker spare_worker;
+    /* If the reply to a reserve call is lost, the store may have reserved a job that nobody has
+     * received. This is the worker id of that call, or "". The next call requeues its jobs. */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
-    int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
-    /* Like a worker, jobq_queue_reserve periodically applies limits, fires schedules and advances
-     * flows. One such pass is a round. This is how long the last one took. */
-    int64_t round_duration_ms;
-    int round_failures;  /* consecutive failed rounds */
-    jobq__rescue rescue; /* decides when dead workers' jobs may be requeued */
-    jobq_eraser eraser;  /* a framework's callbacks for erasing its own data about jobs */
+    jobq__heartbeat_list *heartbeats; /* leases renewed in the background; NULL until needed */
+    jobq__pause_cache pauses;
+
+    /* Like a worker, jobq_queue_reserve periodically runs maintenance. It also applies limits,
+     * fires schedules and advances chains and batches. One such pass is a round. */
+    int64_t maintain_at_mono_ms; /* when maintenance is next due */
+    int64_t round_duration_ms;   /* of the last round */
+    int round_failures;          /* consecutive failed rounds */
+    jobq__rescue rescue;         /* decides when dead workers' jobs may be requeued */
 };
 
 /* Returns the counters to update. A view uses those of its parent. */

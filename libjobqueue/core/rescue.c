@@ -13,6 +13,7 @@
  * out (5 s by default), the backoff after it, and the next attempt. */
 enum { MAX_GRACE_MS = 10000 };
 
+/* Records a successful store call. A long gap could hide an outage, so it restarts the period. */
 void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -55,6 +56,8 @@ static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms
     return shortest_ms;
 }
 
+/* Allows the rescue unless an expired worker that holds jobs is still in its grace period. In that
+ * case the rescue is `deferred`, and the caller checks again soon. */
 int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t store_now_ms,
                        const jobq_slice *queues, size_t queue_count,
                        jobq__rescue_decision *decision)
@@ -63,15 +66,17 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
     /* A store that is private to this process (`memory:`) is never unavailable. */
     const bool can_have_outages = jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED;
     jobq_batch workers = {0};
-    int rc = 0;
+    int rc;
 
     *decision = (jobq__rescue_decision){.own_lease_left_ms = INT64_MAX};
     if (jobq__clock_mono_ms() < rescue->suspended_until_ms)
         return 0;
-    /* After MAX_GRACE_MS, every grace period is over. The list then stays empty, which allows the
-     * rescue. */
-    if (can_have_outages && contact_duration_ms < MAX_GRACE_MS)
-        rc = jobq__store_leases(store, &workers);
+    if (!can_have_outages || contact_duration_ms >= MAX_GRACE_MS) {
+        decision->allowed = true; /* no worker can be in its grace period */
+        return 0;
+    }
+
+    rc = jobq__store_leases(store, &workers);
     for (const jobq_worker_record *w = workers.first_worker; rc == 0 && w; w = w->next) {
         const int64_t grace_ms = w->lease_ms < MAX_GRACE_MS ? w->lease_ms : MAX_GRACE_MS;
         const int64_t grace_left_ms = grace_ms - contact_duration_ms;
@@ -83,7 +88,8 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
          * expire between this check and the maintenance call that rescues the jobs. */
         if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)
             decision->deferred = true;
-        /* wait_ms tells a short-lived caller how long it must stay to rescue jobs of its queues. */
+        /* A short-lived caller, such as a cron job, must stay for wait_ms. Otherwise each new
+         * process would restart the grace period, and its queues' jobs would never be rescued. */
         if (lease_left_ms <= 0 && grace_left_ms > decision->wait_ms &&
             may_serve(w, queues, queue_count))
             decision->wait_ms = grace_left_ms;

@@ -4,7 +4,8 @@
  * listed after its deletion (history.h). Instead of the payload (the body), it has only the
  * arguments: the payload's named values, such as order_id=42.
  *
- * The encoding is a fixed list of numbers, followed by a fixed list of strings.
+ * The encoding is a fixed list of numbers, followed by a fixed list of strings. In memory, a
+ * summary uses the same struct as the attempt from which it is made, jobq__ended_attempt.
  */
 #include "core/summary.h"
 
@@ -68,6 +69,7 @@ static jobq__ended_attempt summarize(jobq__summary_scratch *scratch,
         summary.arguments = copy_arguments(scratch, &no_options, attempt->body);
         return summary;
     }
+    /* An unreadable header is dropped, because its context cannot be removed. */
     jobq__arena_reset(&scratch->arena);
     summary.header = jobq__slice(NULL, 0);
     if (jobq__header_read(attempt->header, &scratch->arena, &header) == 0) {
@@ -103,9 +105,10 @@ static char *write_varint(char *out, int64_t number)
 
 static int64_t read_varint(jobq__decoder *in)
 {
+    enum { MAX_BITS = 49 }; /* more means damage, and could overflow when callers add numbers */
     int64_t number = 0;
 
-    for (int shift = 0; shift < 49; shift += 7) { /* small enough that sums cannot overflow */
+    for (int shift = 0; shift < MAX_BITS; shift += 7) {
         const uint8_t byte = jobq__decode_byte(in);
 
         number |= (int64_t)(byte & 0x7f) << shift;

@@ -10,6 +10,8 @@
  *     unresponsive  1
  *
  * A `step` line names the part of its handler that the preceding job is running (jobqueue/steps.h).
+ * OCCURRENCE tells steps of the same name apart. There is a `child` line for each child process.
+ * `unresponsive` is present only while the worker's master process hangs.
  */
 #include "core/worker_status.h"
 
@@ -49,6 +51,10 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
     out->failed = false;
 }
 
+/* The positions of the fields. Every line begins with its kind and a number. */
+enum { KIND, NUMBER, JOB_ID, JOB_QUEUE, JOB_NAME, JOB_PID, FIELDS };
+enum { STEP_NAME = NUMBER + 1, STEP_OCCURRENCE };
+
 static bool read_number(const char *field, int64_t *out)
 {
     return field && jobq__str_int(field, strlen(field), out);
@@ -56,17 +62,15 @@ static bool read_number(const char *field, int64_t *out)
 
 static void read_step(jobq__worker_status *status, const char *const *fields, int64_t started_at_ms)
 {
-    enum { NAME = 2, OCCURRENCE };
-    jobq_running_step step = {.name = fields[NAME], .started_at_ms = started_at_ms};
+    jobq_running_step step = {.name = fields[STEP_NAME], .started_at_ms = started_at_ms};
 
-    if (status->job_count > 0 && read_number(fields[OCCURRENCE], &step.occurrence))
+    if (status->job_count > 0 && read_number(fields[STEP_OCCURRENCE], &step.occurrence))
         status->jobs[status->job_count - 1].step = step;
 }
 
 void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
 {
-    enum { KIND, NUMBER, ID, QUEUE, NAME, PID, FIELDS };
-    const char *fields[FIELDS] = {line};
+    const char *fields[FIELDS] = {[KIND] = line}; /* missing fields stay NULL */
     int64_t number, pid;
 
     for (size_t i = NUMBER; i < FIELDS && (line = strchr(line, '\t')) != NULL; i++) {
@@ -83,11 +87,11 @@ void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
         status->child_pids[status->child_count++] = number;
     else if (strcmp(fields[KIND], "step") == 0)
         read_step(status, fields, number);
-    else if (strcmp(fields[KIND], "job") == 0 && read_number(fields[PID], &pid) &&
+    else if (strcmp(fields[KIND], "job") == 0 && read_number(fields[JOB_PID], &pid) &&
              status->job_count < JOBQ_MAX_RUNNING_JOBS)
-        status->jobs[status->job_count++] = (jobq_running_job){.id = fields[ID],
-                                                               .name = fields[NAME],
-                                                               .queue = fields[QUEUE],
+        status->jobs[status->job_count++] = (jobq_running_job){.id = fields[JOB_ID],
+                                                               .name = fields[JOB_NAME],
+                                                               .queue = fields[JOB_QUEUE],
                                                                .started_at_ms = number,
                                                                .pid = pid};
 }

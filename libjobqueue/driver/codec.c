@@ -6,10 +6,11 @@
  * `failed` once, at the end.
  *
  * A record is a sequence of such fields followed by a seal: a version byte and a checksum, which
- * reveal damage. A later version of the library can add fields in an extension, which this version
- * skips. The version byte then has the bit HAS_EXTENSION.
+ * reveal damage. A later version of the library can add fields in an extension. This version does
+ * not decode them, but can copy them when it rewrites the record during a rolling upgrade.
  *
- *     fields [| extension | its length] | version | checksum
+ *     plain       fields, version, checksum
+ *     extended    fields, extension, extension's length, version | HAS_EXTENSION, checksum
  */
 #include "driver/codec.h"
 
@@ -20,6 +21,8 @@
 #include "util/hash.h"
 
 enum { INT_SIZE = 8, ABSENT_LENGTH = -1, HAS_EXTENSION = 0x80 };
+
+/* ---- encoding fields ------------------------------------------------------------------------- */
 
 void jobq__encode_int(jobq__buf *out, int64_t value)
 {
@@ -35,6 +38,12 @@ void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes)
     jobq__encode_int(out, bytes.p ? (int64_t)bytes.n : ABSENT_LENGTH);
     if (bytes.p)
         jobq__buf_add(out, bytes.p, bytes.n);
+}
+
+/* Writes a C string including its NUL, so that decoding it needs no copy. */
+void jobq__encode_text(jobq__buf *out, const char *text)
+{
+    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
 }
 
 /* Writes a job that is to be pushed later. jobq__decode_push must use the same order. */
@@ -54,6 +63,8 @@ void jobq__encode_push(jobq__buf *out, const jobq_push *push)
     jobq__buf_addc(out, (char)push->journaled);
     jobq__buf_addc(out, (char)push->ignore_capacity);
 }
+
+/* ---- decoding fields ------------------------------------------------------------------------- */
 
 /* Returns the next `n` bytes, or NULL if fewer remain. */
 static const unsigned char *consume(jobq__decoder *in, uint64_t n)
@@ -97,6 +108,14 @@ jobq_slice jobq__decode_bytes(jobq__decoder *in)
     const unsigned char *bytes = length == ABSENT_LENGTH ? NULL : consume(in, (uint64_t)length);
 
     return jobq__slice(bytes, bytes ? (size_t)length : 0);
+}
+
+const char *jobq__decode_text(jobq__decoder *in)
+{
+    const jobq_slice text = jobq__decode_bytes(in);
+
+    in->failed |= text.p && (text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0');
+    return in->failed ? NULL : text.p;
 }
 
 /* Reads the key at which a scan of the key-value store continues, or an absent slice if the scan
@@ -230,18 +249,4 @@ jobq__record_state jobq__record_close(const jobq__decoder *in)
     if (in->is_absent)
         return JOBQ__RECORD_ABSENT;
     return in->failed || in->n > 0 ? JOBQ__RECORD_UNREADABLE : JOBQ__RECORD_READABLE;
-}
-
-/* Writes a C string including its NUL, so that decoding it needs no copy. */
-void jobq__encode_text(jobq__buf *out, const char *text)
-{
-    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
-}
-
-const char *jobq__decode_text(jobq__decoder *in)
-{
-    const jobq_slice text = jobq__decode_bytes(in);
-
-    in->failed |= text.p && (text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0');
-    return in->failed ? NULL : text.p;
 }

@@ -4,9 +4,10 @@
  * throws, the worker or language binding makes two calls:
  *
  *  1. jobq_job_resolve_outcome corrects the outcome if the handler has caught the exception that
- *     was meant to end it, such as a timeout.
- *  2. jobq_job_settle passes the outcome through job->ops to the job's owner (usually a worker),
- *     which stores it.
+ *     was meant to end it, such as a timeout. This call is skipped if the handler has chosen the
+ *     outcome explicitly, for example with release().
+ *  2. jobq_job_settle makes the corrections that apply even to such a choice. It then passes the
+ *     outcome through job->ops to the job's owner (usually a worker), which stores it.
  *
  * The outcome can also be decided before the handler ends. For example, a step (a part of a handler
  * whose result is stored) that sleeps for a day suspends the job: this run of the handler ends, and
@@ -38,6 +39,7 @@ int jobq__job_peek_interrupt(const jobq_job *job)
                                                        : JOBQ_INTERRUPT_NONE;
 }
 
+/* For a handler that has returned after its timeout, and so has no exception to record. */
 static void set_timeout_error(jobq_job *job)
 {
     char message[128];
@@ -89,7 +91,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
 {
     int rc;
 
-    if (!job || !job->ops)
+    if (!job || !job->ops) /* an event listener receives a read-only copy, without `ops` */
         return jobq__error_set(JOBQ_EINVAL, "cannot settle a job that is attached to an event");
     rc = jobq__job_check_open(job, JOBQ_EINVAL);
     if (rc < 0)
@@ -97,7 +99,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     if ((unsigned)outcome >= JOBQ_OUTCOMES)
         return jobq__error_set(JOBQ_EINVAL, "outcome must be one of JOBQ_OUTCOME_*, got %d",
                                (int)outcome);
-    if (delay_ms < -1 || delay_ms > JOBQ__TEN_YEARS_MS)
+    if (delay_ms < DEFAULT_DELAY || delay_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
                                (long long)delay_ms);
     return 0;
@@ -114,6 +116,7 @@ static void describe_interrupted_step(jobq_job *job, jobq_outcome outcome)
         job->job_error.message = jobq__slice_text(message);
 }
 
+/* The wait counts from the step that began it, and not from the end of the handler. */
 static int64_t remaining_suspension_ms(const jobq_job *job)
 {
     const int64_t elapsed_ms = (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
@@ -121,15 +124,15 @@ static int64_t remaining_suspension_ms(const jobq_job *job)
     return job->suspended_for_ms > elapsed_ms ? job->suspended_for_ms - elapsed_ms : 0;
 }
 
-/* Corrects the outcome, delay and error that the handler reports, according to what happened during
- * the run. In particular, a job that a step has suspended stays suspended, even if the handler then
- * returns or throws. */
+/* Replaces the outcome, delay and error that the handler reports where the library knows better. A
+ * forced failure comes first. Next, a job that a step has suspended stays suspended, even if the
+ * handler then calls release() or fail(). */
 static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
 
-    /* This applies the outcome given to jobq__job_force_failure, or a cause that a framework has
-     * reported, for example that the handler's exception was really a timeout. */
+    /* This sets the outcome and error of a job that must_fail. For other jobs, it applies what a
+     * framework has reported, for example that the exception was really a timeout. */
     jobq__job_apply_cause(job, outcome);
     if (job->must_fail)
         return;
@@ -189,24 +192,6 @@ int jobq_job_fail(jobq_job *job)
     return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, DEFAULT_DELAY);
 }
 
-/* Builds the store write that applies the retry policy's decision (`disposition`) to this job. */
-void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
-                          jobq_settlement *out)
-{
-    *out = (jobq_settlement){
-        .token = job->token,
-        .id = jobq__slice_text(job->id),
-        .queue = job->queue,
-        .op = disposition->op,
-        .reason = disposition->reason,
-        .delay_ms = disposition->delay_ms,
-        .keep_ms = disposition->keep_ms,
-        .keep_tombstone = disposition->keep_tombstone,
-        .awaits = disposition->awaits,
-        .counters = disposition->counters,
-    };
-}
-
 /* ---- deciding the outcome before the handler ends -------------------------------------------- */
 
 /* Tells the worker which outcome to use if this process dies before jobq_job_settle. For example, a
@@ -248,10 +233,33 @@ void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason
 {
     /* The language bindings stop a handler whose job is suspended, so that flag is set too. When
      * the job is settled, `must_fail` takes precedence (see override_outcome). */
-    job->suspended = job->must_fail = true;
+    job->suspended = true;
+    job->must_fail = true;
     job->forced_outcome = (uint8_t)outcome;
     job->forced_reason = reason;
     /* jobq__job_apply_cause later replaces the handler's error with this one. */
     job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
     jobq_job_record_outcome(job, outcome, DEFAULT_DELAY);
+}
+
+/* ---- writing to the store directly ----------------------------------------------------------- */
+
+/* Builds the store write that applies a decision such as "requeue" (`disposition`), without an
+ * error or a history entry. It is for writes that bypass jobq_job_settle, as when an application
+ * completes the job in its own transaction. */
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
+                          jobq_settlement *out)
+{
+    *out = (jobq_settlement){
+        .token = job->token,
+        .id = jobq__slice_text(job->id),
+        .queue = job->queue,
+        .op = disposition->op,
+        .reason = disposition->reason,
+        .delay_ms = disposition->delay_ms,
+        .keep_ms = disposition->keep_ms,
+        .keep_tombstone = disposition->keep_tombstone,
+        .awaits = disposition->awaits,
+        .counters = disposition->counters,
+    };
 }

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes and decodes failure-hook jobs: internal jobs that are pushed when a job becomes dead, to
- * run its handler's `failed` callback. failure_hook.h describes the format.
+ * run its handler's `failed` callback.
+ *
+ * A hook job has the dead job's name and version, so that it reaches a worker with that handler. It
+ * waits in an internal queue, whose name is a marker byte followed by the dead job's queue. Its
+ * body is a MessagePack map, in which `class` and `message` describe the last error, if any:
+ *
+ *     {id, reason, died (ms since 1970), class, message}
  */
 #include "core/job/failure_hook.h"
 
@@ -12,7 +18,7 @@
 #include "driver/driver.h"
 #include "driver/queue_tag.h"
 
-enum { BODY_MAX = 4096 };
+enum { BODY_MAX = 4096, REASON_MAX = JOBQ_ID_SIZE }; /* in bytes */
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -20,10 +26,11 @@ enum { BODY_MAX = 4096 };
 static void put_optional_field(jobq_writer *w, const char *key, jobq_slice text, size_t max)
 {
     char sanitized[JOBQ__FAILURE_HOOK_MESSAGE_MAX + 1];
-    const size_t n = text.p ? jobq__job_error_sanitize(sanitized, max, text) : 0;
+    size_t n;
 
     if (!text.p)
         return;
+    n = jobq__job_error_sanitize(sanitized, max, text);
     jobq_writer_str(w, key, strlen(key));
     jobq_writer_str(w, sanitized, n);
 }
@@ -35,7 +42,7 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
     jobq_writer_map(w, 3 /* id, reason, died */ + (dead_job->class_name.p != NULL) +
                            (dead_job->message.p != NULL));
     put_optional_field(w, "id", dead_job->id, JOBQ_ID_SIZE);
-    put_optional_field(w, "reason", reason, JOBQ_ID_SIZE);
+    put_optional_field(w, "reason", reason, REASON_MAX);
     jobq_writer_str(w, "died", strlen("died"));
     jobq_writer_int(w, dead_job->died_at_ms);
     put_optional_field(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
@@ -49,22 +56,23 @@ static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
     const void *p;
     size_t n;
 
-    if (w)
-        put_body(w, dead_job);
-    if (w && jobq_writer_finish(w, &p, &n) == 0)
+    if (!w)
+        return body;
+    put_body(w, dead_job);
+    if (jobq_writer_finish(w, &p, &n) == 0)
         body = jobq__arena_slice(arena, p, n);
     jobq_writer_free(w);
     return body;
 }
 
-/* The failure-hook job inherits only the timeout and the tags from the dead job's header. */
-static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
+/* A header is a job's encoded options. The hook job inherits only the timeout and the tags. */
+static jobq_slice build_header(jobq__arena *arena, jobq_slice dead_header)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
     jobq__buf buf = {0};
     jobq_slice encoded = {0};
 
-    if (jobq__header_read(from, arena, &dead) == 0) {
+    if (jobq__header_read(dead_header, arena, &dead) == 0) {
         header.tags = dead.tags;
         header.has_timeout = dead.has_timeout;
         header.timeout_ms = dead.timeout_ms;
@@ -128,13 +136,15 @@ static void set_string_field(const jobq_token *key, const jobq_token *value, job
 /* Unknown keys with scalar values are ignored, so that later versions can add fields. */
 static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__dead_job *out)
 {
-    jobq_token key, value;
-    int rc = jobq_reader_next(r, &key);
+    jobq_token map, key, value;
+    int rc = jobq_reader_next(r, &map); /* 1 for a token, 0 at the end */
 
-    if (rc != 1 || key.kind != JOBQ_MAP)
+    if (rc != 1 || map.kind != JOBQ_MAP)
         return false;
     while ((rc = jobq_reader_next(r, &key)) == 1) {
-        if (!key.key || jobq_reader_next(r, &value) != 1)
+        const bool is_map_key = key.key;
+
+        if (!is_map_key || jobq_reader_next(r, &value) != 1)
             return false;
         if (value.kind == JOBQ_STR)
             set_string_field(&key, &value, arena, out);
@@ -157,6 +167,7 @@ bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job
     return ok;
 }
 
+/* Reverses jobq__failure_hook_queue. The name of an ordinary queue is returned unchanged. */
 jobq_slice jobq__failure_hook_source_queue(jobq_slice hook_queue)
 {
     return jobq__queue_is_internal(hook_queue)

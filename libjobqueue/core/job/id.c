@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Generates job ids and worker ids (HOST:PID:RANDOM; see id.h), and matches the abbreviations of
- * them that operators type.
+ * Generates job ids and worker ids, and matches the abbreviations of them that operators type.
  *
  * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
  * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
  * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
  * queue's tag, a hash of the queue name (driver/queue_tag.h).
  *
- * A worker id looks like "web-1:4711:a1b2c3000f2e". The first six digits of its last part are the
+ * A worker id is HOST:PID:DIGITS, as in "web-1:4711:a1b2c3000f2e". The first six digits are the
  * instance, a random number that all ids of a process or of a supervisor's pool share. The other
  * six are a serial number.
  */
@@ -29,6 +28,8 @@
 #include "util/str.h"
 
 enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6, SIX_HEX_DIGITS_MASK = 0xffffff };
+
+/* ---- job ids --------------------------------------------------------------------------------- */
 
 /* The time and counter of this thread's latest job id. A fork changes the fork generation. */
 static _Thread_local struct {
@@ -81,6 +82,8 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     out[36] = '\0';
 }
 
+/* ---- worker ids ------------------------------------------------------------------------------ */
+
 /* Worker ids are stored and printed, so unusual characters are replaced with '-'. A name that is
  * too long ends in its hash, because the pods of a Kubernetes deployment differ only at the end. */
 void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE])
@@ -91,10 +94,12 @@ void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE])
         memcpy(out, name, n + 1);
     else
         snprintf(out, JOBQ__HOST_SIZE, "%.27s-%08x", name, (unsigned)jobq__hash32(name, n));
-    for (; *out; out++)
-        if (!jobq__is_digit(*out) && *out != '.' &&
-            !(jobq__to_lower(*out) >= 'a' && jobq__to_lower(*out) <= 'z'))
+    for (; *out; out++) {
+        const bool is_letter = jobq__to_lower(*out) >= 'a' && jobq__to_lower(*out) <= 'z';
+
+        if (!is_letter && !jobq__is_digit(*out) && *out != '.')
             *out = '-';
+    }
 }
 
 /* The state for worker ids. A forked child chooses a new instance, unless it is given one. */
@@ -129,7 +134,7 @@ bool jobq__id_is_this_process(const char *id, size_t n)
     char own[JOBQ__WORKER_ID_SIZE];
     size_t prefix_n;
 
-    jobq__id_new_worker(own);
+    jobq__id_new_worker(own); /* any id of this process has the same HOST:PID */
     prefix_n = (size_t)(strrchr(own, ':') - own) + 1; /* the length of "HOST:PID:" */
     return n > prefix_n && memcmp(id, own, prefix_n) == 0;
 }
@@ -157,22 +162,24 @@ bool jobq__id_matches_worker(const char *id, const char *text)
 {
     const char *last_colon = strrchr(id, ':');
     const size_t id_n = strlen(id), n = strlen(text);
+    const size_t host_and_pid_n = last_colon ? (size_t)(last_colon - id) : id_n;
 
-    if (strncmp(id, text, n) == 0 && n >= (last_colon ? (size_t)(last_colon - id) : id_n))
+    if (n >= host_and_pid_n && strncmp(id, text, n) == 0)
         return true;
     if (n >= MIN_WORKER_SUFFIX && n <= id_n && strcmp(id + id_n - n, text) == 0)
         return true;
     return jobq__id_has_host(id, text);
 }
 
-/* ---- short ids ------------------------------------------------------------------------------- */
+/* ---- abbreviated job ids --------------------------------------------------------------------- */
 
 enum { UUID_LENGTH = JOBQ__UUID_SIZE - 1 };
 
 /* Whether a UUID can have the text at this offset. */
 static bool fits_uuid(const char *text, size_t offset)
 {
-    const char *form = &"xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"[offset];
+    static const char uuid_form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    const char *form = uuid_form + offset;
 
     for (; *text && *form; text++, form++)
         if (*form == '-' ? *text != '-' : jobq__hex_digit(*text) < 0)
@@ -192,6 +199,7 @@ static bool is_short_uuid(const char *text)
            (fits_uuid(text, 0) || fits_uuid(text, UUID_LENGTH - n));
 }
 
+/* Also accepts the abbreviated id of a chain, batch or graph, such as "flow~3f9a1c". */
 bool jobq_id_is_short(const char *text)
 {
     const size_t n = strlen(JOBQ__FLOW_ID_PREFIX);
@@ -199,11 +207,14 @@ bool jobq_id_is_short(const char *text)
     return is_short_uuid(strncmp(text, JOBQ__FLOW_ID_PREFIX, n) == 0 ? text + n : text);
 }
 
+/* Whether `text` abbreviates `id`, by its beginning or its end. Only UUIDs can be abbreviated. */
 bool jobq__id_is_short_for(const char *text, const char *id)
 {
     const size_t n = strlen(text);
 
-    return n < UUID_LENGTH && strlen(id) == UUID_LENGTH &&
-           (memcmp(id, text, n) == 0 || memcmp(id + UUID_LENGTH - n, text, n) == 0) &&
-           fits_uuid(id, 0) && is_short_uuid(text);
+    if (n >= UUID_LENGTH || strlen(id) != UUID_LENGTH)
+        return false;
+    if (memcmp(id, text, n) != 0 && memcmp(id + UUID_LENGTH - n, text, n) != 0)
+        return false;
+    return fits_uuid(id, 0) && is_short_uuid(text);
 }

@@ -46,8 +46,8 @@ jobq__page *jobq__page_new(void)
 
 jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
 {
-    /* The stored group can have an internal suffix, or be an internal default. Users see
-     * neither. */
+    /* A job can belong to a group, such as a customer. To apply limits, the library may have added
+     * a suffix to that name, or assigned a default group. Users see neither (driver/lane.h). */
     const jobq_slice group = jobq__lane_group(record->group);
     jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
 
@@ -72,6 +72,8 @@ void jobq_info_free(jobq_info *info)
     jobq__free(info);
 }
 
+/* Returns a snapshot of the job that `push` would create. A job that has no record, such as a later
+ * job of a chain, can then be inspected like a stored one. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 {
     jobq__page *page = jobq__page_new();
@@ -129,26 +131,40 @@ static jobq_slice latest_worker(const jobq_info *info)
     return (jobq_slice){0};
 }
 
-const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
+static jobq_slice text_field(const jobq_info *info, jobq_info_text_field which)
 {
     const jobq_record *record = info->record;
-    const jobq_slice values[] = {
-        [JOBQ_INFO_ID] = record->id,
-        [JOBQ_INFO_NAME] = record->name,
-        [JOBQ_INFO_QUEUE] = record->queue,
-        [JOBQ_INFO_RESERVED_BY] = record->reserved_by,
-        [JOBQ_INFO_WORKER] = which == JOBQ_INFO_WORKER ? latest_worker(info) : (jobq_slice){0},
-        [JOBQ_INFO_REASON] =
-            jobq__slice_text(record->reason ? jobq__reason_name(record->reason) : NULL),
-        [JOBQ_INFO_UNIQUE] = record->unique,
-        [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : record->cursor,
-        [JOBQ_INFO_GROUP] = info->group,
-        [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
-        [JOBQ_INFO_FLOW_ID] =
-            which == JOBQ_INFO_FLOW_ID ? jobq__info_header(info)->flow.id : (jobq_slice){0},
-    };
-    const jobq_slice s =
-        (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : (jobq_slice){0};
+
+    switch (which) {
+    case JOBQ_INFO_ID:
+        return record->id;
+    case JOBQ_INFO_NAME:
+        return record->name;
+    case JOBQ_INFO_QUEUE:
+        return record->queue;
+    case JOBQ_INFO_RESERVED_BY:
+        return record->reserved_by;
+    case JOBQ_INFO_WORKER:
+        return latest_worker(info);
+    case JOBQ_INFO_REASON:
+        return jobq__slice_text(record->reason ? jobq__reason_name(record->reason) : NULL);
+    case JOBQ_INFO_UNIQUE:
+        return record->unique;
+    case JOBQ_INFO_CURSOR:
+        return info->cursor ? jobq__slice_text(info->cursor) : record->cursor;
+    case JOBQ_INFO_GROUP:
+        return info->group;
+    case JOBQ_INFO_BLOCKED_BY:
+        return jobq__slice_text(info->blocked_by);
+    case JOBQ_INFO_FLOW_ID:
+        return jobq__info_header(info)->flow.id;
+    }
+    return (jobq_slice){0};
+}
+
+const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
+{
+    const jobq_slice s = text_field(info, which);
 
     if (n_out)
         *n_out = s.p ? s.n : 0;
@@ -203,6 +219,7 @@ jobq_slice jobq__info_context(const jobq_info *info, const char *key)
     return jobq__context_find(jobq__info_header(info), key);
 }
 
+/* The tags are stored as one comma-separated string, so the result is not NUL-terminated. */
 const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
 {
     const char *tag = jobq__info_header(info)->tags.p;
@@ -239,6 +256,8 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
     return stored->has_percent;
 }
 
+/* Returns the log of an unfinished run, which is stored with its progress. The logs of finished
+ * attempts are in the history. */
 const char *jobq_info_log(const jobq_info *info)
 {
     return info->record->state == JOBQ_DONE ? NULL : decode_result(info)->log.p;

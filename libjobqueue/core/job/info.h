@@ -32,10 +32,6 @@ struct jobq_info {
      * a suffix that users must not see (driver/lane.h). */
     jobq_slice group;
 
-    /* The memory and state of the cache at the end of this struct. */
-    jobq__arena arena;
-    bool header_is_decoded, header_is_valid, result_is_decoded;
-
     /* The job was deleted before its `failed` callback ran. The snapshot has only what was queued
      * for that callback, and so no payload. */
     bool deleted;
@@ -46,6 +42,8 @@ struct jobq_info {
     int64_t blocked_until_ms; /* when the wait of `blocked_by` ends; 0 = unknown */
 
     /* The cache. Each field is zero until its first use. */
+    jobq__arena arena; /* owns what has been decoded */
+    bool header_is_decoded, header_is_valid, result_is_decoded;
     jobq__header header;
     jobq_slice visible_body;    /* with sensitive values redacted */
     jobq_slice arguments;       /* a MessagePack map; see "arguments" below */

@@ -11,12 +11,13 @@
 #include "core/job/info.h"
 #include "util/str.h"
 
-/* LISTED_OPTIONS is the number of options in the two lists of payload/header.h. The other
- * enumerators exist only to count them. */
-#define INDEX(key, option, member) INDEX_OF_##option,
+/* payload/header.h lists the plain integer and string options in two macros, each of which applies
+ * its argument to every option. Here that gives one enumerator per option, so the final enumerator,
+ * PLAIN_OPTIONS, is their number. */
+#define INTEGER_INDEX(key, option, member) INDEX_OF_##option,
 #define STRING_INDEX(key, option) INDEX_OF_##option,
-enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
-enum { OPTIONS_MAX = LISTED_OPTIONS + 9 /* the others in build_options */ };
+enum { JOBQ__HEADER_INTEGERS(INTEGER_INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) PLAIN_OPTIONS };
+enum { OPTIONS_MAX = PLAIN_OPTIONS + 8 /* the others in build_options */ };
 enum { OPTION_VALUE_SIZE = 512 };
 
 struct jobq__info_option {
@@ -40,21 +41,32 @@ static char *add_option(jobq_info *info, const char *name)
     return option->buffer;
 }
 
-/* Formats the value as the option's type. A keyword of a later version is shown as its number. */
+/* Returns the word for the value of an enumerated option. Returns NULL for another type of option,
+ * or for a value that a later version has added. */
+static const char *find_keyword(const jobq__option *option, int64_t value)
+{
+    if (option->type != JOBQ__TYPE_ENUM)
+        return NULL;
+    for (int i = 0; option->keywords[i]; i++)
+        if (i == value)
+            return option->keywords[i];
+    return NULL;
+}
+
 static void add_integer_option(jobq_info *info, const char *name, int64_t value)
 {
     const jobq__option *option = jobq__conf_find_option(name);
+    const char *keyword = find_keyword(option, value);
     char *out = add_option(info, name);
 
     if (option->type == JOBQ__TYPE_SECONDS)
         format_seconds(out, OPTION_VALUE_SIZE, value);
     else if (option->type == JOBQ__TYPE_BOOL)
         snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
+    else if (keyword)
+        snprintf(out, OPTION_VALUE_SIZE, "%s", keyword);
     else
         snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
-    for (int i = 0; option->type == JOBQ__TYPE_ENUM && option->keywords[i]; i++)
-        if (i == value)
-            snprintf(out, OPTION_VALUE_SIZE, "%s", option->keywords[i]);
 }
 
 /* The tags are left out, because jobq_info_tag reports them. */
@@ -62,6 +74,21 @@ static void add_string_option(jobq_info *info, const char *name, const char *val
 {
     if (value && strcmp(name, "tags") != 0)
         info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
+}
+
+/* For the option `timeout`, for example, this expands to:
+ *
+ *     if (header->has_timeout)
+ *         add_integer_option(info, "timeout", header->timeout_ms); */
+static void add_plain_options(jobq_info *info, const jobq__header *header)
+{
+#define ADD_INTEGER(key, option, member) \
+    if (header->has_##option)            \
+        add_integer_option(info, #option, header->member);
+#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
+
+    JOBQ__HEADER_INTEGERS(ADD_INTEGER)
+    JOBQ__HEADER_STRINGS(ADD_STRING)
 }
 
 /* Formats a duration as "90", and a Unix time as "@1700000000". */
@@ -100,12 +127,8 @@ static void build_options(jobq_info *info)
     info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
     if (!info->options)
         return;
-#define ADD(key, option, member) \
-    if (header->has_##option)    \
-        add_integer_option(info, #option, header->member);
-    JOBQ__HEADER_INTEGERS(ADD)
-#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
-    JOBQ__HEADER_STRINGS(ADD_STRING)
+
+    add_plain_options(info, header);
     if (header->has_backoff)
         add_backoff_option(info, header);
     if (header->has_retry_until)

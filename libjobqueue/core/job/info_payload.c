@@ -24,6 +24,7 @@ const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out
     return info->record->body.p;
 }
 
+/* Returns 0 if the payload can be decoded, or else an error that says why not. */
 int jobq_info_check(const jobq_info *info)
 {
     const jobq_record *record = info->record;
@@ -39,14 +40,14 @@ int jobq_info_check(const jobq_info *info)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job was listed without its payload");
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && record->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
-    /* Decode again to set the error message. */
+    /* The cached header is not used, because it does not keep the message of a decoding error. */
     rc = jobq__header_read(record->header, &arena, &header);
     jobq__arena_free(&arena);
     if (rc == 0)
         return jobq_payload_check(header.format, record->body.p, record->body.n);
-    return rc == JOBQ_ENOMEM
-               ? rc
-               : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
+    if (rc == JOBQ_ENOMEM)
+        return rc;
+    return jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
 }
 
 /* Returns a copy of the bytes that `info` owns, or a NULL slice if out of memory. Frees the
@@ -98,6 +99,8 @@ static jobq_slice find_arguments(const jobq_info *info, const jobq__header **hea
     return of_summary.p ? of_summary : body_if_header_is_valid(info);
 }
 
+/* Returns the arguments as a MessagePack map. This cannot fail: if they cannot be extracted, the
+ * map is empty. */
 const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
 {
     jobq_info *info = (jobq_info *)const_info;
@@ -108,7 +111,7 @@ const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
         struct jobq_error saved;
         jobq__buf map = {0};
 
-        jobq__error_save(&saved);
+        jobq__error_save(&saved); /* a bad payload must not replace the thread's last error */
         jobq__arguments_encode(header, payload, &map);
         info->arguments = move_to_info(info, &map);
         if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
@@ -129,6 +132,8 @@ bool jobq__info_has_argument(const jobq_info *info, const char *selector)
            matches;
 }
 
+/* Whether a listing must fetch the omitted body to test a selector such as "order_id=42" or, if
+ * `selector` is NULL, to show the arguments. */
 bool jobq__info_needs_body(const jobq_info *info, const char *selector)
 {
     jobq_slice copy;
@@ -148,7 +153,10 @@ void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
     info->arguments = jobq__arena_slice(&info->arena, map, n);
 }
 
+/* An envelope is a framework's own serialized job, which the library cannot read. */
 bool jobq__info_has_envelope(const jobq_info *info)
 {
-    return jobq__payload_has_envelope(&info->header, body_if_header_is_valid(info));
+    const jobq_slice body = body_if_header_is_valid(info);
+
+    return jobq__payload_has_envelope(&info->header, body);
 }

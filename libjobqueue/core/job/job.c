@@ -77,8 +77,9 @@ static void init_header_and_policy(jobq_job *job, const jobq_conf *worker, const
         job->policy.unknown_handler_timeout_ms = -1;
 }
 
-/* Initialises the job from its stored record. An unreadable header only sets job->header_error,
- * because such a job must still be settled. */
+/* Initialises the job from its stored record. `worker` and `handler` are their options, and
+ * `now_ms` is on the store's clock. An unreadable header only sets job->header_error, because such
+ * a job must still be failed or postponed. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms)
 {
@@ -228,7 +229,7 @@ const char *jobq_job_fingerprint(jobq_job *job)
     jobq__sha256_add(&h, job->name.p, job->name.n);
     jobq__sha256_add(&h, "", 1);
     snprintf(version, sizeof(version), "%d", (int)job->version);
-    jobq__sha256_add(&h, version, strlen(version) + 1);
+    jobq__sha256_add(&h, version, strlen(version) + 1); /* with its NUL */
     jobq__sha256_add(&h, job->body.p, job->body.n);
     jobq__sha256_end(&h, sum);
     jobq__put_hex(job->fingerprint, sum, sizeof(sum));
@@ -249,7 +250,7 @@ static int check_renewable(jobq_job *job)
     if (!job || !job->ops)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot extend the lease of a job that is attached to an event");
-    return job->settled || job->lease_lost ? jobq__job_check_open(job, JOBQ_ELEASE) : 0;
+    return jobq__job_check_open(job, JOBQ_ELEASE); /* fails if the attempt has ended */
 }
 
 /* Renews the lease, the job's time-limited reservation. */
@@ -273,6 +274,7 @@ bool jobq_job_is_lost(const jobq_job *job)
     return job && job->ops && job->ops->is_lost && job->ops->is_lost(job);
 }
 
+/* A lost lease counts too: the store will reject the outcome, so the handler should stop. */
 bool jobq_job_is_cancelled(const jobq_job *job)
 {
     return jobq_job_is_lost(job) ||

@@ -24,97 +24,111 @@
 #include "core/job/revision.h"
 #include "driver/driver.h"
 
+/* Before each run, jobq__job_reset zeroes everything but the owner and the reusable memory. */
 struct jobq_job {
-    const jobq__job_ops *ops; /* NULL in the read-only copy that an event listener receives */
-    void *owner;
-    int64_t max_result; /* the largest result in bytes; 0 selects the default */
-    jobq__arena arena;  /* owns the strings below that are not in shared memory */
+    /* ---- the job as it was delivered; set before the handler starts -------------------------- */
 
-    /* The job as it was delivered. */
     char id[JOBQ_ID_SIZE];
-    jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
-    jobq__header header;                        /* the options and context given to the push */
-    int header_error;       /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
+    jobq_slice queue, name;  /* NUL-terminated */
+    jobq_slice body;         /* the encoded payload */
+    jobq_slice header_bytes; /* the encoded options and context given to the push */
+    jobq__header header;     /* the same, decoded */
+    int header_error;        /* 0, or why it is unreadable: JOBQ_EPAYLOAD or JOBQ_EUNSUPPORTED */
+    int32_t version;
+    jobq__policy policy;    /* the effective options, such as tries, backoff and timeout */
     jobq_counters counters; /* its deliveries, failures, crashes and so on */
     jobq_lease_token token; /* identifies this delivery to the store */
     int64_t fence;          /* a fencing token: counts all deliveries, and is never reset */
     int64_t enqueued_at_ms;
-    int64_t deadline_base_ms; /* the time from which a relative deadline counts */
-    int32_t version;
-    uint8_t priority;
-    jobq__policy policy; /* the effective options, such as tries, backoff and timeout */
-    /* The application's resolver callback has supplied the handler, with options of its own. They
-     * are in worker->resolved_conf. */
-    bool has_resolved_options;
+    int64_t deadline_base_ms;  /* the time from which a relative deadline counts */
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
     int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
+    uint8_t priority;
+
+    /* ---- how the run has ended; set by jobq_job_settle --------------------------------------- */
+
+    bool settled;    /* the other fields of this group are valid */
+    bool lease_lost; /* the store rejected the outcome because the lease was lost */
+    jobq_outcome outcome;
+    /* What the handler has reported. It differs from `outcome` if, for example, the handler catches
+     * the exception that suspends the job and returns normally: the job is still suspended. */
+    jobq_outcome handler_outcome;
+
+    /* ---- set by the owner -------------------------------------------------------------------- */
+
+    const jobq__job_ops *ops; /* NULL in the read-only copy that an event listener receives */
+    void *owner;
+    int64_t max_result;        /* the largest result in bytes; 0 selects the default */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t concurrency_slot; /* index among the running jobs of this process */
+    /* The handler was not registered. The application has looked it up for this job, and its
+     * options are in worker->resolved_conf. */
+    bool has_resolved_options;
 
-    /* The error and the log. */
-    jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
-    jobq__arena job_error_arena;
+    /* ---- set while the handler runs, by it or by its language binding or framework ----------- */
+
+    bool is_throttled; /* releasing the job does not count towards max_releases */
+    /* A timeout can only have interrupted the handler at a safe point, such as an `await`, so the
+     * worker need not replace this process. */
+    bool cooperative;
+    int64_t timeout_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
+    jobq_slice revision;           /* a new payload and options for the job's retry (revision.h) */
+    jobq__job_error job_error;     /* the handler's exception; set by jobq_job_set_error */
     /* A framework can hide why a job has failed. After a crash, for example, Laravel reports only
      * "too many attempts". `cause` then says that the crash, whose error is in `previous_error`,
      * must be recorded instead (cause.c). */
     jobq__cause cause;
     jobq__job_error previous_error;
-    jobq__log_ring *own_log; /* allocated on first use, unless there is ops->open_log */
-    /* Marks the start of the attempt. Secrets that the process has decrypted since then are masked
-     * in the job's errors and log (secrets.h). */
-    uint64_t secrets_epoch;
-    uint16_t hidden_value_count; /* payload values that are registered for masking */
-    bool hides_messages;         /* exception messages are replaced with "(hidden)" */
 
-    /* Progress and result (progress.c). */
-    bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
+    /* ---- progress and result; set by the handler (progress.c) -------------------------------- */
+
     double percent;
-    int result_format;
-    jobq__buf note;   /* the text that accompanies the progress */
-    jobq__buf result; /* the encoded result; with has_result_error, why it cannot be stored */
+    jobq__buf note;    /* the text that accompanies the progress */
+    jobq__buf result;  /* the encoded return value */
+    int result_format; /* JOBQ_FORMAT_* */
+    bool has_percent, has_note, has_result;
+    bool has_result_error;       /* `result` instead has a message on why it cannot be stored */
+    bool has_progress_or_result; /* the handler has set any of these */
 
-    jobq_slice revision;  /* a new payload and options for the job's retry, if any (revision.h) */
-    jobq_batch scratch;   /* holds what a store operation returns, until the next operation */
-    char fingerprint[65]; /* hex SHA-256 of name, version and body; computed on first use */
+    /* ---- what to hide in the job's errors and log (masking.c) -------------------------------- */
 
-    /* How the run has ended. */
+    bool hides_messages;         /* exception messages are replaced with "(hidden)" */
+    uint16_t hidden_value_count; /* how many sensitive values of the payload are masked */
+    uint64_t secrets_epoch; /* marks the run's start; secrets decrypted since then are masked */
 
-    /* The handler can only have been interrupted where it expects that, such as at an `await`, so
-     * its process is safe to reuse. */
-    bool cooperative;
-    /* What the handler has reported. It differs from `outcome` if, for example, the handler catches
-     * the exception that suspends the job and returns normally: the job is still suspended. */
-    jobq_outcome handler_outcome;
-    bool is_throttled; /* releasing the job does not count towards max_releases */
-    bool settled;      /* the attempt has ended with the outcome below */
-    bool lease_lost;   /* the store rejected the settlement because the lease was lost */
-    jobq_outcome outcome;
+    /* ---- set only if the handler uses steps -------------------------------------------------- */
 
-    /* Steps and suspension. */
+    struct jobq__steps *steps; /* NULL until the first step (steps/store.h) */
     const char *running_step;  /* names the step whose function is running, or is NULL */
     int64_t step_backoff_ms;   /* the retry delay if running_step is interrupted */
-    struct jobq__steps *steps; /* in the arena; NULL until the first step (steps/store.h) */
-    bool suspended;            /* the run has ended at a step, whatever the handler does next */
-    int64_t suspended_mono_us; /* when the job was suspended */
-    int64_t suspended_for_ms;  /* how long after suspended_mono_us the job continues */
-    jobq__job_error suspension_error; /* why a step will be retried, or why the job must_fail */
-    bool has_concurrent_steps;        /* the handler runs steps in concurrent branches */
-
-    /* The library has decided that the job fails, whatever the handler reports. These are set by
-     * jobq__job_force_failure. */
-    bool must_fail;
-    uint8_t forced_outcome, forced_reason; /* a jobq_outcome and a JOBQ__REASON_* */
-
-    /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
-    struct jobq__undo_run *undo_run;
-
-    /* Each stored step gives the job a new timeout and new tries. */
-    int64_t timeout_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
-    bool has_reset_counters;       /* the counts of failures were reset in this run */
-
     /* A running step that has no record in the store yet. The worker includes it in its status, so
      * that operators can still see what the job is doing. */
     jobq_running_step unstored_step;
+    /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
+    struct jobq__undo_run *undo_run;
+    bool has_concurrent_steps; /* the handler runs steps in concurrent branches */
+    bool has_reset_counters;   /* a step was stored, which gave the job all its tries again */
+
+    /* ---- set when the library ends the run early, whatever the handler does next ------------- */
+
+    bool suspended; /* the handler must stop, for one of the two reasons below */
+
+    /* The job fails with suspension_error (jobq__job_force_failure). */
+    bool must_fail;
+    uint8_t forced_outcome, forced_reason; /* a jobq_outcome and a JOBQ__REASON_* */
+
+    /* Otherwise a step waits (jobq__job_suspend). */
+    int64_t suspended_mono_us;        /* when the wait began */
+    int64_t suspended_for_ms;         /* how long it lasts */
+    jobq__job_error suspension_error; /* the step's error, if it waits for a retry */
+
+    /* ---- memory and caches ------------------------------------------------------------------- */
+
+    jobq__arena arena;           /* owns the job's strings, unless they are in shared memory */
+    jobq__arena job_error_arena; /* owns those from the latest jobq_job_set_error */
+    jobq_batch scratch;          /* what a store operation returns, until the next operation */
+    jobq__log_ring *own_log;     /* the log, unless the owner has one; allocated on first use */
+    char fingerprint[65];        /* hex SHA-256 of name, version and body; computed on first use */
 };
 
 /* ---- setting up and freeing ------------------------------------------------------------------ */

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes and decodes a job's last error and its history, which has one entry per attempt. Both are
- * MessagePack lists, whose fields job_error.h gives.
+ * MessagePack lists, and an entry's values after the message are optional:
+ *
+ *     error    [class, message, where, trace]
+ *     entry    [started_ms, ended_ms, worker, outcome, class, message,
+ *               trace, had_concurrent_jobs, cpu_us, peak_kb, log, dropped log lines]
  *
  * A failure must be recorded whatever its text contains. The encoder therefore escapes and
  * truncates strings, and writes the MessagePack type bytes itself. Decoding uses the validating
@@ -16,8 +20,8 @@
 #include "payload/reader.h"
 #include "util/str.h"
 
-enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 }; /* in bytes */
-enum { STR_32_HEADER = 5 };                                  /* the type byte and a 32-bit length */
+enum { WORKER_MAX = 64, OUTCOME_MAX = 32 }; /* in bytes */
+enum { STR_32_HEADER = 5 };                 /* the type byte and a 32-bit length */
 
 /* A pre-encoded error for use when memory runs out. */
 static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of 30 bytes */
@@ -26,18 +30,24 @@ static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of
 
 /* ---- truncation ------------------------------------------------------------------------------ */
 
+/* Copies the text to `out` with unprintable bytes escaped, and returns the length, at most `max`. A
+ * truncated text ends in "..." in a short field, and otherwise in a suffix that gives its size. */
 size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 {
-    size_t consumed, used = jobq__str_escape(out, max + 1, text.p, text.n, &consumed);
+    enum { SHORT_FIELD_MAX = 256, SUFFIX_MAX = 64 };
+    const size_t size = max + 1; /* with the NUL */
+    size_t consumed, used = jobq__str_escape(out, size, text.p, text.n, &consumed);
 
     if (consumed == text.n)
         return used;
-    if (max <= (size_t)4 * SUFFIX_MAX) { /* a short field has no room for the long suffix */
-        used = jobq__str_escape(out, max - 3 + 1, text.p, text.n, &consumed);
-        memcpy(out + used, "...", 4);
-        return used + 3;
+
+    /* The text does not fit. Escape it again, leaving room for the ending. */
+    if (max <= SHORT_FIELD_MAX) {
+        used = jobq__str_escape(out, size - strlen("..."), text.p, text.n, &consumed);
+        memcpy(out + used, "...", sizeof("..."));
+        return used + strlen("...");
     }
-    used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, text.n, &consumed);
+    used = jobq__str_escape(out, size - SUFFIX_MAX, text.p, text.n, &consumed);
     return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [truncated to %zu of %zu bytes]",
                                    consumed, text.n);
 }
@@ -47,15 +57,16 @@ size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 /* Appends the text as a sanitized string of at most `max` bytes, or nil if text.p is NULL. */
 static void put_string(jobq__buf *out, jobq_slice text, size_t max)
 {
+    const size_t escaped_max = text.n < max / 4 ? text.n * 4 : max; /* a byte can become \xNN */
     size_t at = out->n, n;
 
     if (!text.p) {
         jobq__buf_addc(out, '\xc0'); /* nil */
         return;
     }
-    /* An escaped byte, \xNN, takes four bytes. The last byte is for the NUL. */
-    if (!jobq__buf_reserve(out, (text.n < max / 4 ? text.n * 4 : max) + STR_32_HEADER + 1))
+    if (!jobq__buf_reserve(out, STR_32_HEADER + escaped_max + 1 /* NUL */))
         return;
+    /* The text is written first, because its header needs the length (big-endian). */
     n = jobq__job_error_sanitize(out->p + at + STR_32_HEADER, max, text);
     out->p[at] = '\xdb'; /* str 32 */
     for (int i = 0; i < 4; i++)
@@ -98,6 +109,8 @@ void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error)
     jobq__buf_add(out, fallback_error, sizeof(fallback_error) - 1);
 }
 
+/* Returns what to store after jobq__job_error_write, which leaves `out` empty if there was no
+ * memory even for the fallback. */
 jobq_slice jobq__job_error_bytes(const jobq__buf *out)
 {
     jobq_slice bytes = {out->p, out->n};
@@ -145,6 +158,7 @@ static void put_short_trace(jobq__buf *out, jobq_slice trace)
     if (trace.n > sizeof(text)) {
         const char *p = trace.p;
 
+        /* Shrink both halves to whole lines. */
         while (head > 0 && p[head] != '\n')
             head--;
         while (tail > 0 && p[trace.n - tail - 1] != '\n')
@@ -181,22 +195,24 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 }
 
 /* Prepares the history entry for jobs that are requeued because their worker's lease has expired.
- * Only the driver knows that worker's id, which it inserts between two MessagePack fragments:
- * - head: the header of a list of 6, the start and end times (both rescued_at_ms, as int 64), and
- *   the str 8 tag of the worker id.
- * - tail: the outcome "lease_lost" (fixstr), nil for the class, and the message (str 8). */
+ * Only the driver knows that worker's id. It inserts the id's length and the id between the two
+ * MessagePack fragments `head` and `tail`. */
 void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 {
     static const char message[] =
         "the worker's lease expired while the job was running or about to run";
-    static const char tail_start[] = "\xaalease_lost\xc0\xd9";
     char *at = out->head;
 
-    *at++ = '\x96';
-    at = write_int64(write_int64(at, rescued_at_ms), rescued_at_ms);
-    *at = '\xd9';
+    *at++ = '\x96';                      /* list of 6 */
+    at = write_int64(at, rescued_at_ms); /* started_ms */
+    at = write_int64(at, rescued_at_ms); /* ended_ms */
+    *at = '\xd9';                        /* worker: a string whose length is the next byte */
 
-    at = stpcpy(out->tail, tail_start);
+    at = out->tail;
+    *at++ = '\xaa'; /* outcome: a string of 10 bytes */
+    at = stpcpy(at, "lease_lost");
+    *at++ = '\xc0'; /* class: nil */
+    *at++ = '\xd9'; /* message: a string whose length is the next byte */
     *at++ = (char)strlen(message);
     at = stpcpy(at, message);
     out->tail_n = (size_t)(at - out->tail);
@@ -269,12 +285,12 @@ static size_t open_list(jobq_reader *reader, jobq_slice bytes)
  * the values so far (`is_valid`) and the rest are well-formed. */
 static bool close_list(jobq_reader *reader, bool is_valid)
 {
-    int rc = 1;
+    int rc = 1; /* as from jobq_reader_next: 1 until the end, which is 0 */
 
     while (is_valid && rc == 1)
         rc = jobq_reader_next(reader, &(jobq_token){0});
     jobq__reader_fini(reader);
-    return rc == 0;
+    return is_valid && rc == 0;
 }
 
 bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)

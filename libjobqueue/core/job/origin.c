@@ -24,7 +24,10 @@
 #include "util/hash.h"
 
 enum { NAME_DIGITS = 8, VALUE_DIGITS = 16, HASH_DIGITS = NAME_DIGITS + VALUE_DIGITS };
-enum { MAX_HASHES = 2 * JOBQ__ARGUMENTS_MAX };
+enum { SPACE_AND_HASH = 1 + HASH_DIGITS };
+enum { MAX_HASHES = 2 * JOBQ__ARGUMENTS_MAX }; /* keeps the value from growing along a chain */
+
+/* ---- context entries ------------------------------------------------------------------------- */
 
 jobq_slice jobq__context_find(const jobq__header *header, const char *key)
 {
@@ -34,7 +37,8 @@ jobq_slice jobq__context_find(const jobq__header *header, const char *key)
     return jobq__slice(NULL, 0);
 }
 
-/* Copies the entries that relate a job to other jobs, which are kept after it is deleted. */
+/* Copies the context entries that must outlive the job, and returns their number. They name its
+ * origin, its Celery chord, the framework that helps to erase it, and the job that it repeats. */
 size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX])
 {
     static const char *const keys[JOBQ__KEPT_CONTEXT_MAX] = {
@@ -49,6 +53,8 @@ size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__
     }
     return count;
 }
+
+/* ---- the value of "$origin" ------------------------------------------------------------------ */
 
 jobq_slice jobq__origin_id(jobq_slice origin)
 {
@@ -66,7 +72,7 @@ static void hash_argument(jobq_slice name, jobq_slice value, char out[HASH_DIGIT
 /* Returns the i-th hash, which is not terminated, or NULL. */
 static const char *hash_at(jobq_slice origin, size_t i)
 {
-    const size_t offset = jobq__origin_id(origin).n + i * (1 + HASH_DIGITS) + 1;
+    const size_t offset = jobq__origin_id(origin).n + i * SPACE_AND_HASH + strlen(" ");
 
     return offset + HASH_DIGITS <= origin.n ? (const char *)origin.p + offset : NULL;
 }
@@ -100,23 +106,25 @@ static int write_hash(void *out, jobq_slice name, jobq_slice value)
     return 0;
 }
 
+/* Appends the "$origin" for a job that derives from the job with this id, header and body. */
 void jobq__origin_write(jobq__buf *out, jobq_slice id, const jobq__header *header, jobq_slice body)
 {
     const jobq_slice inherited = jobq__context_find(header, JOBQ__CONTEXT_ORIGIN);
-    const size_t max_size = out->n + id.n + (size_t)MAX_HASHES * (1 + HASH_DIGITS);
-    jobq__buf map = {0};
+    const size_t max_size = out->n + id.n + (size_t)MAX_HASHES * SPACE_AND_HASH;
+    jobq__buf arguments = {0};
     const char *hash;
 
-    jobq__arguments_encode(header, body, &map);
+    jobq__arguments_encode(header, body, &arguments);
     jobq__buf_add(out, id.p, id.n);
-    jobq__arguments_each(jobq__slice(map.p, map.n), write_hash, out);
+    jobq__arguments_each(jobq__slice(arguments.p, arguments.n), write_hash, out);
     for (size_t i = 0; (hash = hash_at(inherited, i)) != NULL && out->n < max_size; i++)
-        if (!is_overridden(hash, jobq__slice(map.p, map.n)))
+        if (!is_overridden(hash, jobq__slice(arguments.p, arguments.n)))
             jobq__buf_addf(out, " %.*s", HASH_DIGITS, hash);
-    out->failed |= map.failed;
-    jobq__buf_free(&map);
+    out->failed |= arguments.failed;
+    jobq__buf_free(&arguments);
 }
 
+/* Whether a job with this "$origin" and with these `arguments` of its own inherits name=value. */
 bool jobq__origin_has_argument(jobq_slice origin, jobq_slice arguments, jobq_slice name,
                                jobq_slice value)
 {

@@ -9,6 +9,8 @@
 
 enum { TRACKED_MIN_MS = 3600000 }; /* how long the `track` option keeps a result, at least */
 
+/* A jobq_conf has its values in the struct `s`. is_set, which is indexed by the offset of a field
+ * in that struct, says whether the value was given explicitly. */
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
                                     size_t offset)
 {
@@ -59,6 +61,7 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
     if (header->has_timeout)
         policy->timeout_ms = header->timeout_ms;
     if (header->has_backoff) {
+        /* list_ms has either `count` delays, or the base and cap of an exponential backoff. */
         policy->backoff = (jobq__backoff){.exponential = header->backoff_exponential};
         policy->backoff.count = header->backoff_exponential ? 0 : header->backoff_count;
         memcpy(policy->backoff.list_ms, header->backoff_ms, sizeof(policy->backoff.list_ms));
@@ -96,7 +99,8 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
         apply_push_options(policy, header, deadline_base_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0; /* unlimited: only the deadline applies */
-    /* A framework can retry a job with a new payload. Each such "revision" adds a try. */
+    /* Each time that a framework retries the job with a new payload, it gets an extra try. They are
+     * not added if the tries are unlimited (0) or would overflow. */
     if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
         policy->tries += header->extra_tries;
 }

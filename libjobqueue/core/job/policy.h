@@ -13,14 +13,27 @@
 
 /* The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
-    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases;
+    /* Limits on running the job. */
+    int64_t tries;            /* 0 = unlimited */
+    int64_t timeout_ms;       /* 0 = none */
+    int64_t timeout_grace_ms; /* from the timeout's exception until the process is killed */
+    int64_t max_crashes, max_releases;  /* 0 = unlimited */
     int64_t unknown_handler_timeout_ms; /* how long the job waits for a worker with its handler */
-    int64_t record_starts_from;         /* an attempt number; see jobq__retry_must_record_start */
-    int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
-    int64_t keep_dead_ms; /* 0 = forever */
-    int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
-    int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
-    bool fail_on_timeout, drop_expired;
+    /* From this run on (1 is the first), each start is stored before the handler is called, so that
+     * it uses a try even if the whole worker dies. With 0, normally only the last try is. */
+    int64_t record_starts_from;
+
+    /* How long the finished job is kept. */
+    int64_t keep_done_ms; /* at least an hour if tracked */
+    int64_t keep_dead_ms; /* after it has failed for good; 0 = forever */
+    int64_t dedup_ms;     /* how long a repeated push of its id is detected; 0 = none */
+
+    /* Deadlines on the store's clock; 0 = none. */
+    int64_t retry_until_at_ms; /* for retries */
+    int64_t expires_at_ms;     /* for the first start */
+
+    bool fail_on_timeout;  /* a job that times out is not retried */
+    bool drop_expired;     /* an expired job is discarded instead of becoming dead */
     bool tries_given;      /* `tries` was set explicitly */
     bool tracked;          /* the producer wants to read the result (the option track) */
     bool until_started;    /* the job holds its unique key only until it first starts */
@@ -31,8 +44,10 @@ typedef struct {
     /* The handler's options are still missing from this policy. That happens if the application
      * looks up its handlers on demand, and has not yet been asked for this one. */
     bool unresolved;
+
+    /* The delay before a retry. */
     jobq__backoff backoff;
-    double jitter;
+    double jitter; /* the largest random fraction that is added to it */
 } jobq__policy;
 
 /* Computes a job's policy. `header` is the part of a stored job that has the options of its push.

@@ -34,7 +34,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
     int rc;
 
     jobq__error_clear();
-    if (!(percent >= 0 && percent <= 100))
+    if (!(percent >= 0 && percent <= 100)) /* also rejects NaN */
         return jobq__error_invalid("percent", "progress must be a number from 0 to 100, got %g",
                                    percent);
     rc = jobq__job_check_reserved(job);

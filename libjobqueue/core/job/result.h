@@ -2,10 +2,9 @@
  *
  * The stored encoding of a job's progress and result:
  *
- *     msgpack list [percent | nil, note | nil, format, result | nil, error | nil]
+ *     msgpack list [percent | nil, note | nil, format, body | nil, error | nil]
  *
- * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
- * (JOBQ_FORMAT_*). `error` says why the result could not be stored. One of these may follow:
+ * The struct below describes these values. One of the following may come after them:
  *
  *  - The job's name, its run time in ms and its description (description.h), if the job is in a
  *    flow (a chain, batch or graph). The flow keeps them after the job is deleted.
@@ -22,16 +21,22 @@
 enum { JOBQ__PROGRESS_NOTE_MAX = 1024, JOBQ__RESULT_ERROR_MAX = 1024 };
 
 typedef struct {
+    /* The progress that the handler has reported. */
     bool has_percent;
     double percent;
-    jobq_slice note; /* absent = none */
-    int format;
-    jobq_slice body;        /* absent if there is no result */
-    jobq_slice error;       /* why the result could not be stored, or absent */
-    jobq_slice name;        /* absent unless the job is in a flow */
-    int64_t run_ms;         /* valid if there is a name */
-    jobq_slice description; /* absent unless there is a name */
-    jobq_slice log;         /* absent = none; not together with a name */
+    jobq_slice note; /* its text, or absent */
+
+    /* The handler's return value. */
+    int format;       /* JOBQ_FORMAT_* */
+    jobq_slice body;  /* the value in that format, or absent */
+    jobq_slice error; /* why the value could not be stored, or absent */
+
+    /* Only for a finished job in a flow. Otherwise `name` is absent. */
+    jobq_slice name;
+    int64_t run_ms;
+    jobq_slice description; /* what else the flow shows of the job, such as its arguments */
+
+    jobq_slice log; /* the last lines that a running job has logged, or absent */
 } jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */

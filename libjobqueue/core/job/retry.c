@@ -13,10 +13,17 @@
  *     suspensions  a run ended at a step, for example to sleep; a later run continues the attempt
  *
  * A step is a named part of a handler, such as "charge", with a stored result and its own tries.
+ *
+ * For a job with steps, `stalls` also serves as the "interrupted step" flag. Nothing is stored when
+ * a step's first try begins, so if "charge" times out, the next run finds no record of that try.
+ * This file therefore sets stalls to 1. The next run sees that, and counts the try when it reaches
+ * the step (jobq__steps_was_interrupted).
  */
 #include "core/job/retry.h"
 
 #include "core/job/backoff.h"
+
+enum { INTERRUPTED_STEP = 1 }; /* as the value of `stalls`; see above */
 
 /* ---- outcomes and counters ------------------------------------------------------------------- */
 
@@ -39,18 +46,15 @@ bool jobq__outcome_interrupts_step(jobq_outcome outcome)
 }
 
 /* Counts a run that was cut short inside a step. That must use a try of the step and none of the
- * job, so the run counts as a suspension.
- *
- * Here `stalls` has a second use, as the "interrupted step" flag. Nothing is stored when a step's
- * first try begins, so if "charge" times out, the next run finds no record of that try. It sees
- * stalls > 0 instead, and counts the try then (jobq__steps_was_interrupted). */
+ * job, so the run counts as a suspension. */
 void jobq__retry_count_interrupted_step(jobq_counters *counters)
 {
     counters->suspensions++;
-    counters->stalls = 1;
+    counters->stalls = INTERRUPTED_STEP;
 }
 
-/* Returns why the job may not be retried, or 0 if it may. */
+/* Returns why the job may not be retried, or 0 if it may. A crash or timeout in the `last` run is
+ * given as the reason, whichever limit was reached. */
 int jobq__retry_exhausted_reason(const jobq__policy *policy, const jobq_counters *counters,
                                  jobq_outcome last, bool past_deadline)
 {
@@ -103,6 +107,13 @@ static void reset_stalls_and_snoozes(decision *d)
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
 
+/* Whether a framework has given the job a new payload for its next try. Only a retry stores that
+ * payload, so the job is retried even where it would otherwise become dead. */
+static bool must_store_new_payload(const decision *d)
+{
+    return d->end->is_revised;
+}
+
 /* Marks the job dead if it has reached a limit. Otherwise retries it after the delay that the
  * handler has requested, or else after the backoff for this number of failures. */
 static void retry_or_mark_dead(decision *d, int64_t failures)
@@ -111,7 +122,7 @@ static void retry_or_mark_dead(decision *d, int64_t failures)
     const int reason =
         jobq__retry_exhausted_reason(d->policy, &d->out->counters, d->end->outcome, past_deadline);
 
-    if (reason && !d->end->is_revised) /* a retry with a new payload gets an extra try */
+    if (reason && !must_store_new_payload(d))
         mark_dead(d, reason);
     else if (d->end->delay_ms >= 0) /* -1 if the handler has requested none */
         schedule_retry(d, d->end->delay_ms);
@@ -133,24 +144,27 @@ static void decide_done(decision *d)
     jobq__disposition_set_done(d->policy, d->out);
 }
 
-/* Counts a failure. It also sets the "interrupted step" flag (stalls = 1) if this run failed inside
- * a step. A flag from an earlier run stays set, because this run may not have reached that step. */
+/* Uses a try of the job. A step that was still running counts as interrupted. The flag from an
+ * earlier run stays set too, because this run may have failed before it reached that step. */
 static void decide_failure(decision *d)
 {
     const jobq_counters before = d->out->counters;
+    /* jobq__retry_count_interrupted_step sets both counters, whereas a lost lease sets one. */
     const bool had_interrupted_step = before.stalls > 0 && before.suspensions > 0;
 
     reset_stalls_and_snoozes(d);
-    d->out->counters.stalls = d->end->in_step || had_interrupted_step;
-    d->out->counters.failures += counts_as_attempt(d);
+    if (d->end->in_step || had_interrupted_step)
+        d->out->counters.stalls = INTERRUPTED_STEP;
+    if (counts_as_attempt(d))
+        d->out->counters.failures++;
     retry_or_mark_dead(d, d->out->counters.failures);
 }
 
 static void decide_timeout(decision *d)
 {
     decide_failure(d);
-    if (d->policy->fail_on_timeout && !d->end->is_revised)
-        mark_dead(d, JOBQ__REASON_TIMED_OUT);
+    if (d->policy->fail_on_timeout && !must_store_new_payload(d))
+        mark_dead(d, JOBQ__REASON_TIMED_OUT); /* even if it has tries left */
 }
 
 static void decide_crash(decision *d)
@@ -209,6 +223,7 @@ static void reject_late_retry(decision *d)
 
     if (!out->counters.suspensions || !is_retry)
         return;
+    /* A missing handler or a lost lease only repeats the delivery, and is not a new try. */
     if (!jobq__outcome_was_started(d->end->outcome) || d->end->outcome == JOBQ_OUTCOME_LEASE_LOST)
         return;
     if (jobq__policy_is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
@@ -233,9 +248,9 @@ static void decide_permanent_failure(decision *d)
     reset_stalls_and_snoozes(d);
     if (d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && counts_as_attempt(d))
         d->out->counters.failures++;
-    /* The cause is normally the outcome itself. It differs if a framework such as Laravel has
-     * failed the job over a timeout or an earlier crash. The framework has then reported the
-     * failure too, and the job's `failed` callback must not repeat that. */
+    /* A framework such as Laravel may have failed the job itself, over a timeout or an earlier
+     * crash. `cause` then gives that as the reason. The framework has also reported the failure, so
+     * the job's `failed` callback (the failure hook) must not repeat that. */
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_AS_REPORTED;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
@@ -281,9 +296,8 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     } else {
         decide_requeue(&d);
     }
-    /* A cancelled job becomes dead unless it has completed. If a framework has given it a new
-     * payload (is_revised), it is retried first, because only a retry stores that payload. The
-     * store delivers it again at once, and it is then cancelled before it starts. */
-    if (end->cancelled && out->op != JOBQ_OP_DONE && !end->is_revised)
+    /* A cancelled job becomes dead unless it has completed. One with a new payload is delivered
+     * again at once, and is then cancelled before it starts. */
+    if (end->cancelled && out->op != JOBQ_OP_DONE && !must_store_new_payload(&d))
         mark_dead(&d, JOBQ__REASON_CANCELLED);
 }

@@ -59,8 +59,8 @@ typedef struct {
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
     bool in_step;                  /* the function of a step was running */
     bool is_revised;               /* the retry has a new payload (core/job/revision.h) */
-    bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
-    jobq__cause cause;
+    bool handler_exists_elsewhere; /* this worker lacks the handler, but another one has it */
+    jobq__cause cause;             /* what the outcome hides, such as a timeout in a framework */
 } jobq__attempt_end;
 
 /* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `random` is a

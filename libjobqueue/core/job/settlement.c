@@ -18,8 +18,8 @@
 /* ---- before the attempt ---------------------------------------------------------------------- */
 
 /* Returns true if the job may start. Otherwise *out says how its delivery ends. A cancelled or
- * undecodable job gets an outcome, which the caller passes to the retry policy. A job that the
- * policy itself rejects gets a finished disposition, and out->decided is set. */
+ * undecodable job gets only an outcome, from which the caller derives the disposition as usual. For
+ * a job that is expired or out of tries, the disposition is known, and out->decided is set. */
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
@@ -33,7 +33,7 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
     if (cancelled) {
         out->outcome = JOBQ_OUTCOME_STOPPED; /* the retry policy makes a cancelled job dead */
     } else if (decode_error == JOBQ_ENOMEM) {
-        return false; /* the job is not at fault, so it is requeued */
+        out->outcome = JOBQ_OUTCOME_UNSTARTED; /* the job is not at fault, so it is requeued */
     } else if (decode_error == JOBQ_EUNSUPPORTED) {
         out->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
     } else if (decode_error != 0) {
@@ -160,9 +160,11 @@ static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const job
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
+    /* The history shows the real cause, such as a timeout that a framework reported as a
+     * failure. */
     const jobq_outcome outcome = jobq__outcome_to_report(ended->outcome, disposition);
     jobq__job_error error = {0};
-    bool updates_last_error = true;
+    bool updates_last_error;
 
     *out = (jobq_settlement){.token = ended->token,
                              .id = ended->id,
@@ -173,7 +175,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
                              .awaits = disposition->awaits,
-                             .group = disposition->lane, /* if the job must wait for a limit */
+                             .group = disposition->lane, /* where to wait for a limit, if any */
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
     if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY) /* a new payload for the retry */
@@ -189,9 +191,11 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
+        updates_last_error = true;
     } else if (is_step_backoff(ended, disposition)) {
         /* Store the backoff as an ordinary retry delay, which an operator can cut short. */
         out->awaits = false;
+        updates_last_error = true;
     } else {
         updates_last_error = is_failure(ended, disposition);
     }

@@ -29,19 +29,26 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
 
 /* A delivery that has ended. Times are on the store's clock. */
 typedef struct {
+    /* The job, and the id of the worker that has reserved it. */
     jobq_lease_token token; /* identifies the delivery to the store */
-    jobq_slice id, queue, name, header, worker;
+    jobq_slice id, queue, name, worker;
+    jobq_slice header; /* the encoded options of its push */
     int32_t version;
+
+    /* What has happened in the attempt. */
     jobq_outcome outcome;
-    int64_t started_at_ms, ended_at_ms, now_ms;
+    int64_t started_at_ms, ended_at_ms;
+    int64_t now_ms;                     /* the time of the settlement, which can be later */
     jobq_slice error, result, progress; /* encoded; each may be empty */
     jobq_slice revision;                /* a new payload for the retry (revision.h), or empty */
-    jobq_usage usage;
+    jobq_usage usage;                   /* CPU time and peak memory */
     jobq__job_log log;
     bool started;             /* the job was passed to the application */
     bool had_concurrent_jobs; /* other jobs were running in the process that crashed */
-    bool failure_hook;        /* if the job becomes dead, queue its `failed` callback */
-    bool class_only;          /* store the error's class, but not its message or stack trace */
+
+    /* What to store. */
+    bool failure_hook; /* if the job becomes dead, queue its `failed` callback */
+    bool class_only;   /* store the error's class, but not its message or stack trace */
 } jobq__ended_delivery;
 
 /* Builds the settlement with its result, error, history entry and failure hook. It points into

@@ -20,11 +20,10 @@ bool jobq__job_was_attempted(const jobq_counters *counters)
 static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counters *counters,
                                   int64_t now_ms)
 {
-    /* A job that has slept in a step may continue after retry_until, so the deadline never counts
-     * as passed for it here. retry.c applies the deadline to such jobs. */
-    const int64_t before_any_deadline_ms = 0;
-    const bool past_deadline = jobq__policy_is_past(
-        policy->retry_until_at_ms, counters->suspensions ? before_any_deadline_ms : now_ms);
+    /* A job that was suspended, for example to sleep for a day, may continue after retry_until. For
+     * such a job, retry.c instead checks the deadline when it schedules a retry. */
+    const bool past_deadline =
+        !counters->suspensions && jobq__policy_is_past(policy->retry_until_at_ms, now_ms);
     /* The counters do not say how the last run ended. The guess affects only the reported
      * reason. */
     const jobq_outcome presumed_last =
@@ -53,8 +52,8 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     return JOBQ__START_DEAD;
 }
 
-/* Builds the disposition of a job that jobq__retry_may_start has refused. With on_expire=drop, an
- * expired job is removed like a completed one instead of becoming dead. */
+/* Decides what becomes of a job that jobq__retry_may_start has refused with the verdict `start`.
+ * With on_expire=drop, an expired job is removed like a completed one instead of becoming dead. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out)
 {
@@ -65,8 +64,10 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
     }
     out->reason = (uint8_t)reason;
     out->op = JOBQ_OP_DONE;
+    /* The job is deleted at once, whatever keep_done says, unless its producer wants to read the
+     * outcome or a repeated push of its id must be detected. */
     if (policy->tracked || policy->dedup_ms > 0)
-        jobq__disposition_set_done(policy, out);
+        jobq__disposition_set_done(policy, out); /* sets the retention */
 }
 
 /* With unique_scope=until_started, the job's first start releases its unique key. */
@@ -82,8 +83,9 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;
+    const int64_t run = attempt + counters->releases; /* a release ends a run, but uses no try */
 
     return counters->stalls > 0 || jobq__policy_reached(policy->tries, attempt) ||
-           jobq__policy_reached(policy->record_starts_from, attempt + counters->releases) ||
+           jobq__policy_reached(policy->record_starts_from, run) ||
            jobq__policy_reached(policy->max_crashes, counters->crashes + 1);
 }

@@ -19,6 +19,7 @@ enum { STATEMENT_MAX = 65536, PARAMS_MAX = 100 };
 
 /* ---- user statements ------------------------------------------------------------------------- */
 
+/* `subject` names the option or function to which the application has passed the statement. */
 static int fail_statement(const char *subject, const char *problem)
 {
     return jobq__error_invalid(subject, "%s: %s", subject, problem);
@@ -77,16 +78,20 @@ static int read_params(jobq__arena *arena, jobq_reader *reader, jobq_statement *
     jobq_param *params;
     int rc = jobq_reader_next(reader, &token);
 
-    if (rc < 0 || token.kind != JOBQ_LIST || token.as.count > PARAMS_MAX)
-        return rc < 0 ? rc : JOBQ_EINVAL;
+    if (rc < 0)
+        return rc;
+    if (token.kind != JOBQ_LIST || token.as.count > PARAMS_MAX)
+        return JOBQ_EINVAL;
     out->param_count = token.as.count;
-    params = jobq__arena_alloc(arena, (token.as.count + 1) * sizeof(*params));
+    params = jobq__arena_alloc(arena, token.as.count * sizeof(*params));
     out->params = params;
     if (!params)
         return jobq__error_nomem();
-    for (size_t i = 0; i < out->param_count && rc >= 0; i++)
-        if ((rc = jobq_reader_next(reader, &token)) >= 0)
+    for (size_t i = 0; i < out->param_count && rc >= 0; i++) {
+        rc = jobq_reader_next(reader, &token);
+        if (rc >= 0)
             rc = read_param(arena, &token, &params[i]);
+    }
     return rc < 0 ? rc : 0;
 }
 
@@ -101,8 +106,10 @@ static int read_statement(jobq__arena *arena, jobq_reader *reader, jobq_statemen
         if (parts > 0)
             rc = jobq_reader_next(reader, &token);
     }
-    if (rc < 0 || token.kind != JOBQ_STR || parts > 2)
-        return rc < 0 ? rc : JOBQ_EINVAL;
+    if (rc < 0)
+        return rc;
+    if (token.kind != JOBQ_STR || parts > 2)
+        return JOBQ_EINVAL;
     *out = (jobq_statement){.text = jobq__arena_slice(arena, token.as.text.p, token.as.text.n)};
     if (!out->text.p)
         return jobq__error_nomem();
@@ -140,9 +147,9 @@ int jobq__placeholders_check(int placeholders)
         "placeholders", "placeholders must be one of JOBQ_PLACEHOLDER_*, got %d", placeholders);
 }
 
-/* Returns the length of the quoted string at `p`, including its quotes, or 1 for any other byte. A
- * doubled quote is treated as two adjacent strings. */
-static size_t literal_length(const char *p, size_t n)
+/* Returns how much to copy before looking for a placeholder again: the whole quoted string at `p`,
+ * or else one byte. A doubled quote is treated as two adjacent strings. */
+static size_t verbatim_length(const char *p, size_t n)
 {
     const char *end;
 
@@ -164,43 +171,44 @@ static size_t placeholder_length(const char *p, size_t n)
     return length;
 }
 
-static void put_placeholder(jobq__buf *out, int placeholders, size_t position)
+static void put_placeholder(jobq__buf *out, int style, size_t position)
 {
-    if (placeholders == JOBQ_PLACEHOLDER_QUESTION)
+    if (style == JOBQ_PLACEHOLDER_QUESTION)
         jobq__buf_addc(out, '?');
-    else if (placeholders == JOBQ_PLACEHOLDER_FORMAT)
+    else if (style == JOBQ_PLACEHOLDER_FORMAT)
         jobq__buf_adds(out, "%s");
     else
         jobq__buf_addf(out, "$%zu", position);
 }
 
 /* Copies SQL. A client whose placeholder is "%s" needs each literal % doubled. */
-static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
+static void put_text(jobq__buf *out, int style, const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        if (p[i] == '%' && placeholders == JOBQ_PLACEHOLDER_FORMAT)
+        if (p[i] == '%' && style == JOBQ_PLACEHOLDER_FORMAT)
             jobq__buf_addc(out, '%');
         jobq__buf_addc(out, p[i]);
     }
 }
 
 /* Copies SQL, converting the placeholders that are outside quotes. Returns their number. */
-static size_t rewrite_placeholders(jobq__buf *out, int placeholders, const char *p, size_t n)
+static size_t rewrite_placeholders(jobq__buf *out, int style, const char *p, size_t n)
 {
     size_t count = 0, length;
 
     for (size_t i = 0; i < n; i += length) {
         length = placeholder_length(p + i, n - i);
         if (length) {
-            put_placeholder(out, placeholders, ++count);
+            put_placeholder(out, style, ++count);
             continue;
         }
-        length = literal_length(p + i, n - i);
-        put_text(out, placeholders, p + i, length);
+        length = verbatim_length(p + i, n - i);
+        put_text(out, style, p + i, length);
     }
     return count;
 }
 
+/* Converts the statement's SQL to the style `placeholders`. The new text is in the arena. */
 int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *statement)
 {
     jobq__buf buf = {0};
@@ -210,13 +218,16 @@ int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *
     if (placeholders == JOBQ_PLACEHOLDER_NATIVE)
         return 0;
     found = rewrite_placeholders(&buf, placeholders, statement->text.p, statement->text.n);
-    if (found != statement->param_count)
+    if (found != statement->param_count) {
         rc = jobq__error_set(JOBQ_EBUG,
                              "the store's statement has %zu placeholders but %zu parameters", found,
                              statement->param_count);
-    else if (buf.failed ||
-             !(statement->text.p = jobq__arena_copy(arena, jobq__buf_text(&buf), buf.n)))
+    } else if (buf.failed) {
         rc = jobq__error_nomem();
+    } else {
+        statement->text.p = jobq__arena_copy(arena, jobq__buf_text(&buf), buf.n);
+        rc = statement->text.p ? 0 : jobq__error_nomem();
+    }
     statement->text.n = buf.n;
     jobq__buf_free(&buf);
     return rc;

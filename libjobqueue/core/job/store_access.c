@@ -20,6 +20,8 @@ int jobq__job_check_reserved(const jobq_job *job)
     return JOBQ_EINVAL;
 }
 
+/* A handler that has caught its timeout or stop request must not go on writing to the store. It
+ * gets the same error code as one that has lost its lease. */
 int jobq__job_check_uninterrupted(const jobq_job *job)
 {
     if (jobq__job_peek_interrupt(job) == JOBQ_INTERRUPT_NONE)
@@ -56,6 +58,7 @@ int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool 
     return rc;
 }
 
+/* Reads this job from the store, with its last error and history. Returns NULL on errors. */
 const jobq_record *jobq__job_find_record(jobq_job *job)
 {
     jobq__job_store_access access = {0};
@@ -68,8 +71,9 @@ const jobq_record *jobq__job_find_record(jobq_job *job)
     return rc < 0 ? NULL : job->scratch.first;
 }
 
-/* Executes a statement of the application, but only if the job is still reserved. A handler that
- * has lost its lease thus cannot overwrite the work of the job's next attempt. */
+/* Executes a statement of the application (a Lua script for Redis), but only if the job is still
+ * reserved. A handler that has lost its lease thus cannot overwrite the work of the next
+ * attempt. */
 int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
     jobq__job_store_access access = {0};
@@ -102,6 +106,7 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     return rc;
 }
 
+/* The same for a statement that a language binding has encoded as [script, [parameter, ...]]. */
 int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
                              jobq_param *value_out)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes the tags of a job or flow on to the jobs that derive from it, so that a search for a tag
- * finds those too. A list of tags is a comma-separated string, such as "customer:42,urgent". The
- * kind of the tag "customer:42" is "customer:".
+ * Passes the tags of a job, chain, batch or graph on to the jobs that derive from it, so that a
+ * search for a tag finds those too. A list of tags is a comma-separated string, such as
+ * "customer:42,urgent". The kind of the tag "customer:42" is "customer:".
  */
 #include "core/job/tags.h"
 
@@ -50,6 +50,8 @@ static bool is_batch_tag(jobq_slice tag)
     return tag.n == prefix.n + JOBQ__UUID_SIZE - 1 && jobq__slice_equal(kind_of(tag), prefix);
 }
 
+/* Appends to the first `n` bytes of `list`, and returns the new length. The tag may be in
+ * `list`. */
 static size_t append_tag(char *list, size_t n, jobq_slice tag)
 {
     if (n > 0)
@@ -78,6 +80,8 @@ jobq_slice jobq__tags_inherit(char list[JOBQ__TAG_LIST_SIZE], size_t n, jobq__in
     return jobq__slice(n > 0 ? list : NULL, n);
 }
 
+/* Removes the tags that `other` lacks, in place, and returns the new length. A job that depends on
+ * several jobs inherits only the tags that they all have. */
 size_t jobq__tags_intersect(char *list, size_t n, jobq_slice other)
 {
     jobq_slice rest = jobq__slice(list, n), tag;
