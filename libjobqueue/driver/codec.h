@@ -9,6 +9,9 @@
  *
  *     fields | version (1 byte) | checksum of all preceding bytes (8 bytes)
  *
+ * To write one, encode the fields and call jobq__record_seal. To read one, call jobq__record_open,
+ * decode the fields, and check the result of jobq__record_close.
+ *
  * A later version of the library can add fields in an extension, which this version skips:
  *
  *     fields | extension | its length (8 bytes) | version with the top bit set | checksum
@@ -26,8 +29,10 @@
 void jobq__encode_int(jobq__buf *out, int64_t value);
 /* Writes the length and the bytes. An absent slice (a NULL pointer) is decoded as absent. */
 void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes);
-/* Writes a job that is to be pushed later. The fields `guard`, `on_duplicate` and `max_wait_ms` are
- * not stored. */
+/* A text is stored with its NUL, so that it can be decoded without a copy. */
+void jobq__encode_text(jobq__buf *out, const char *text);
+/* Writes a job that is to be pushed later, such as the next job of a chain. It stores the job
+ * itself, but not the conditions of the push: `guard`, `on_duplicate` and `max_wait_ms`. */
 void jobq__encode_push(jobq__buf *out, const jobq_push *push);
 
 /* The unread part of an encoded value. Initialize it with jobq__decoder_of. */
@@ -49,6 +54,8 @@ int64_t jobq__decode_int(jobq__decoder *in);
 /* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
 int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
 jobq_slice jobq__decode_bytes(jobq__decoder *in);
+/* Returns NULL if the text is absent or the decoder has failed. */
+const char *jobq__decode_text(jobq__decoder *in);
 /* Reads the key at which a scan of the key-value store continues; it may be absent. A key's first
  * byte is its type. Decoding fails if that is not `kind`. */
 jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind);
@@ -81,11 +88,5 @@ jobq_slice jobq__record_extension(jobq_slice stored);
 jobq__decoder jobq__record_open(jobq_slice stored);
 /* Call after the last field. A record is also unreadable if a read has failed or bytes remain. */
 jobq__record_state jobq__record_close(const jobq__decoder *in);
-
-/* A text is stored with its NUL, so that it can be used without a copy. */
-void jobq__encode_text(jobq__buf *out, const char *text);
-
-/* Returns NULL if the text is absent or the decoder has failed. */
-const char *jobq__decode_text(jobq__decoder *in);
 
 #endif

@@ -13,13 +13,15 @@
 
 enum {
     JOBQ__HISTORY_MAX = 10, /* history entries retained per job */
-    /* The next four apply to the activity log, which holds the dashboard's metrics and recently
-     * completed jobs. */
+    JOBQ__TOP_PRIORITY = 9  /* the lowest is 0 */
+};
+
+/* The limits of the activity log, which holds the dashboard's metrics and recent jobs. */
+enum {
     JOBQ__ACTIVITY_RETENTION_MS = 86400000, /* a day */
     JOBQ__SUMMARY_RETENTION_MS = 691200000, /* eight days, the longest of any kind of entry */
     JOBQ__EXPIRED_PER_TRIM = 1000,          /* the most expired entries that one call deletes */
-    JOBQ__ENTRIES_PER_POP = 100, /* the most entries that one call of pop_activity takes */
-    JOBQ__TOP_PRIORITY = 9       /* the lowest is 0 */
+    JOBQ__ENTRIES_PER_POP = 100 /* the most entries that one call of pop_activity takes */
 };
 
 /* Each sets the error record and returns its code; `driver` is the driver's name. */
@@ -37,7 +39,13 @@ int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *ch
  * backoff state; set it to 0 to restart. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms);
 
-/* Sets *earliest_ms to the earlier of itself and `at_ms`. 0 in *earliest_ms means no time yet. */
+/* The earlier of two times, where 0 means never. */
+static inline int64_t jobq__earliest(int64_t a, int64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+/* Lowers *earliest_ms (0 = never) to `at_ms`, which must be an actual time. */
 static inline void jobq__keep_earliest(int64_t *earliest_ms, int64_t at_ms)
 {
     if (*earliest_ms == 0 || at_ms < *earliest_ms)
@@ -98,11 +106,5 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
     X(driver, attachments, void *store, jobq_attachments *params)
 #define JOBQ__OPERATION_PROTOTYPE(driver, name, ...) int jobq__##driver##_##name(__VA_ARGS__);
 #define JOBQ__OPERATION_MEMBER(driver, name, ...) .name = jobq__##driver##_##name,
-
-/* The earlier of two times, where 0 means never. */
-static inline int64_t jobq__earliest(int64_t a, int64_t b)
-{
-    return a == 0 || (b != 0 && b < a) ? b : a;
-}
 
 #endif

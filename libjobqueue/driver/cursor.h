@@ -25,8 +25,8 @@
 enum { JOBQ__CURSOR_PARTS = 3 };
 
 typedef struct {
-    bool set; /* false: start at the first job */
-    int64_t part[JOBQ__CURSOR_PARTS];
+    bool set;                         /* false: start at the first job */
+    int64_t part[JOBQ__CURSOR_PARTS]; /* the priority, the time and the primary key */
 } jobq__cursor;
 
 /* Parses the three numbers of a cursor. A NULL text selects the first page. */
@@ -72,8 +72,8 @@ static inline int jobq__cursor_decode_hex_group(const char *hex, size_t n, jobq_
     return group_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Parses list->after in either form. *group_out is set only for a listing of blocked jobs, and is
- * left unchanged on its first page. */
+/* Parses the cursor list->after, with or without a group. *group_out is set only for a listing of
+ * blocked jobs, and is left unchanged on its first page. */
 static inline int jobq__cursor_read_with_group(const jobq_list_params *list, jobq__cursor *out,
                                                jobq_slice *group_out)
 {

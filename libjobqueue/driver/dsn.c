@@ -59,34 +59,36 @@ static void split_user(dsn_parts *parts, const char *p, size_t n)
     }
 }
 
+/* Splits "user:password@host:port" at its last '@', if it has one. */
+static void split_authority(dsn_parts *parts, const char *p, size_t n)
+{
+    const char *at = jobq__memrchr(p, '@', n);
+
+    if (at)
+        split_user(parts, p, (size_t)(at - p));
+    parts->host = at ? at + 1 : p;
+    parts->host_length = (size_t)(p + n - parts->host);
+}
+
 /* Locates the parts of the DSN without validating them. Missing parts stay NULL, and `host` still
  * includes the port. */
 static void split_dsn(const char *dsn, size_t scheme_length, dsn_parts *parts)
 {
-    const char *rest = dsn + scheme_length + 1, *at;
-    size_t n = strcspn(rest, "?");
+    const char *rest = dsn + scheme_length + 1;
+    const char *path_end = rest + strcspn(rest, "?");
 
-    *parts = (dsn_parts){.query = rest[n] == '?' ? rest + n + 1 : NULL};
-    if (n >= 2 && rest[0] == '/' && rest[1] == '/') {
-        rest += 2;
-        n -= 2;
-        parts->host = rest;
-        parts->host_length = strcspn(rest, "/?");
-        at = jobq__memrchr(parts->host, '@', parts->host_length);
-        if (at) {
-            split_user(parts, rest, (size_t)(at - rest));
-            parts->host_length -= (size_t)(at + 1 - rest);
-            parts->host = at + 1;
-        }
-        n -= (size_t)(parts->host + parts->host_length - rest);
-        rest = parts->host + parts->host_length;
-        if (n > 0 && (parts->host_length > 0 || parts->user)) {
+    *parts = (dsn_parts){.query = *path_end == '?' ? path_end + 1 : NULL};
+    if (strncmp(rest, "//", 2) == 0) {
+        const char *authority = rest + 2;
+        const size_t authority_length = strcspn(authority, "/?");
+
+        split_authority(parts, authority, authority_length);
+        rest = authority + authority_length;
+        if (authority_length > 0 && *rest == '/')
             rest++; /* after an authority, the slash is only a separator */
-            n--;
-        }
     }
     parts->path = rest;
-    parts->path_length = n;
+    parts->path_length = (size_t)(path_end - rest);
 }
 
 /* Parses an optional ":6379". Returns false if it is invalid. */
@@ -257,6 +259,8 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     parsed.scheme = copy_scheme(dsn, scheme_length, arena);
     if (!parsed.scheme)
         return jobq__error_nomem();
+
+    /* In "//app:ab/cd@db", the end of the password "ab/cd" looks like a path. */
     if (parts.host_length > 0 && memchr(parts.path, '@', parts.path_length))
         return misplaced_at_error(parsed.scheme);
     if (split_port(&parts, &parsed.port))
@@ -264,6 +268,8 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     else
         rc = dsn_error(parsed.scheme, "has an invalid port (allowed: 1 to 65535)");
     rc = rc ? rc : read_query(parts.query, &parsed, arena, option, user_data);
+
+    /* In "//app:ab?cd@db" it looks like an option. A valid option may contain an '@' too. */
     if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
         return misplaced_at_error(parsed.scheme);
     if (rc == 0)

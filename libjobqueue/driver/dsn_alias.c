@@ -62,7 +62,12 @@ typedef struct {
     "ssl_verify_cert ssl-verify-server-cert verifyServerCertificate ssl[verify_peer]"
 #define VERIFY_HOST_NAMES "ssl_verify_identity ssl_check_hostname ssl[verify_peer_name]"
 
-/* The first row that matches the store, the name and the value applies. */
+/* The first row that matches the store, the name and the value applies. For example, this row turns
+ * "pgbouncer=yes" into "listen=false":
+ *
+ *      stores tls names        values       our_name  our_value
+ *     {PGSQL, 0,  "pgbouncer", TRUE_VALUES, "listen", "false"}
+ */
 static const option_alias aliases[] = {
     /* These configure the application's own client or pool, and are ignored. */
     {SQLITE | PGSQL | MYSQL, 0, "serverVersion charset collation encoding", NULL, NULL, NULL},
@@ -76,6 +81,7 @@ static const option_alias aliases[] = {
      "tcp_keepalive max_connections persistent_id protocol family lazy",
      NULL, NULL, NULL},
 
+    /* Other names for our options. */
     {SERVER, 0, "socket_timeout", NULL, "read_timeout", NULL},
     {PGSQL, 0, "pgbouncer", TRUE_VALUES, "listen", "false"},
     {PGSQL, 0, "pgbouncer", FALSE_VALUES, NULL, NULL},
@@ -85,11 +91,13 @@ static const option_alias aliases[] = {
     {REDIS, 0, "auth", NULL, "password", NULL},
     {SERVER, 0, "username", NULL, "user", NULL},
 
+    /* TLS on PostgreSQL, where everything becomes libpq's sslmode. */
     {PGSQL, 0, "ssl", TRUE_VALUES, "sslmode", "require"},
     {PGSQL, 0, "ssl", FALSE_VALUES, "sslmode", "disable"},
     {PGSQL, 0, "ssl sslmode", "no-verify", "sslmode", "require"},
     {PGSQL, 0, "ssl sslmode", NULL, "sslmode", NULL}, /* libpq validates the value */
 
+    /* TLS on MySQL and Redis. apply_tls acts on the combined flags. */
     {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", TRUE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", FALSE_VALUES, NULL, NULL},
     {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify preferred", NULL, NULL},
@@ -141,15 +149,16 @@ static const scheme_alias *find_scheme(const char *name)
 {
     const bool has_prefix = strncmp(name, "db+", 3) == 0 || strncmp(name, "sqla+", 5) == 0;
     const char *dialect = has_prefix ? strchr(name, '+') + 1 : name;
+    const size_t dialect_length = strcspn(dialect, "+");
 
     if (strstr(name, "+ssl") || strstr(name, "+tls") || strstr(name, "cipher"))
         return NULL; /* a suffix that asks for encryption must not be ignored */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(schemes); i++) {
         const scheme_alias *alias = &schemes[i];
         /* In a Redis scheme the part after "+" is significant, as in redis+sentinel. */
-        const bool matches = alias->store == REDIS ? list_contains(alias->names, name)
-                                                   : jobq__str_list_contains(alias->names, dialect,
-                                                                             strcspn(dialect, "+"));
+        const bool matches = alias->store == REDIS
+                                 ? list_contains(alias->names, name)
+                                 : jobq__str_list_contains(alias->names, dialect, dialect_length);
 
         if (matches)
             return alias;
@@ -228,11 +237,22 @@ static int apply_tls(translation *state)
         state->config->scheme = scheme->tls_scheme;
     else if (uses_tls)
         rc = jobq__error_config("the %s DSN cannot use TLS; use rediss://", scheme->scheme);
-    /* A request to verify wins. A request not to verify only changes the default. */
+    /* If one parameter asks for verification and another does not, verification stays on. */
     if (state->tls & TLS_VERIFY)
         return rc ? rc : add_option(state, "verify", "true");
     state->config->verify = !(state->tls & TLS_NO_VERIFY);
     return rc;
+}
+
+/* In Doctrine and SQLAlchemy, pdo-sqlite:///app.db is a relative path, and an absolute one needs a
+ * fourth slash. Their paths therefore lose one slash. Our own sqlite:///app.db is absolute. */
+static void translate_sqlite_path(jobq_driver_config *config)
+{
+    const bool is_our_scheme = strcmp(config->scheme, "sqlite") == 0;
+    const bool has_double_slash = config->host.p != NULL;
+
+    if (!is_our_scheme && has_double_slash && config->path.n > 0)
+        config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
 }
 
 int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options)
@@ -245,16 +265,13 @@ int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options)
     if (!state.scheme)
         return 0;
 
-    /* In Doctrine and SQLAlchemy, three slashes start a relative path and four an absolute one.
-     * Their schemes, such as pdo-sqlite, therefore lose one slash. Our own scheme does not. */
-    if (state.scheme->store == SQLITE && strcmp(config->scheme, "sqlite") != 0 && config->host.p &&
-        config->path.n > 0)
-        config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
+    if (state.scheme->store == SQLITE)
+        translate_sqlite_path(config);
     config->scheme = state.scheme->scheme;
     for (size_t i = 0; i < options->count && rc == 0; i++)
         rc = translate_option(&state, options->items[i].name, options->items[i].value);
     /* In redis://SECRET@host, the apparent user name is the password, as in Symfony and redis-cli.
-     * A user name that an option has set in the meantime is kept. */
+     * With "?user=me", add_option has replaced the user name, and that one is kept. */
     if (state.scheme->store == REDIS && url_user.n && !config->password.p) {
         config->password = url_user;
         if (config->user.p == url_user.p)

@@ -55,10 +55,12 @@ static void mark_parameters(const char *dsn, bool *is_secret)
     for (size_t i = 0, name_at = 0; dsn[i]; i++) {
         if (dsn[i] == '=' && may_be_secret_name(dsn + name_at, i - name_at)) {
             const bool in_query = name_at > 0 && strchr("?&", dsn[name_at - 1]);
+            const char *value = dsn + i + 1;
+            const size_t value_length = in_query ? strcspn(value, "&") : strlen(value);
 
             /* In a URL, the text before the first separator is not a parameter's name. */
             if (name_at > 0 || !strstr(dsn, "://"))
-                memset(is_secret + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
+                memset(is_secret + i + 1, true, value_length);
         }
         if (strchr("?&;=", dsn[i]))
             name_at = i + 1;
@@ -94,7 +96,8 @@ static void mark_credentials(const char *dsn, bool *is_secret)
     const bool is_sql = jobq__str_icontains(dsn, scheme_length, "sql") ||
                         jobq__str_icontains(dsn, scheme_length, "postg") ||
                         jobq__str_icontains(dsn, scheme_length, "mariadb");
-    const char *start = dsn + scheme_length + (scheme_length > 0), *end, *colon;
+    const char *start = scheme_length > 0 ? dsn + scheme_length + strlen(":") : dsn;
+    const char *end, *colon;
 
     if (strncmp(start, "//", 2) == 0)
         start += 2;
@@ -102,7 +105,9 @@ static void mark_credentials(const char *dsn, bool *is_secret)
     if (!end)
         return;
 
-    /* Credentials without a colon are a user name for SQL stores and a password for Redis. */
+    /* Credentials without a colon are a user name for SQL stores and a password for Redis.
+     * In redis://ab@c:d@host, all of "ab@c:d" may be that password, so only a colon before the
+     * first '@' counts there. */
     colon = memchr(start, ':', is_sql ? (size_t)(end - start) : strcspn(start, "@"));
     if (colon)
         start = colon + 1;
@@ -125,6 +130,7 @@ const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
             *out++ = dsn[i];
         else if (i == 0 || !is_secret[i - 1])
             out = stpcpy(out, "***");
+    *out = '\0';
     return masked;
 }
 

@@ -39,13 +39,13 @@
 #include "driver/interface/tx_dialect.h"
 #include "driver/interface/wait.h"
 
+/* The flags of jobq_driver.features. */
 enum {
-    JOBQ_FEATURE_SHARED = 1,       /* other processes see the same store */
-    JOBQ_FEATURE_ATOMIC_BATCH = 2, /* a batch push is all or nothing */
-    /* The path names a file. It is made absolute. */
-    JOBQ_FEATURE_FILE = 4,
+    JOBQ_FEATURE_SHARED = 1,          /* other processes see the same store */
+    JOBQ_FEATURE_ATOMIC_BATCH = 2,    /* a batch push is all or nothing */
+    JOBQ_FEATURE_FILE = 4,            /* the URL names a file, whose path is made absolute */
     JOBQ_FEATURE_HOST_CLOCK = 16,     /* uses this host's clock (the boot clock for leases) */
-    JOBQ_FEATURE_USER_STATEMENT = 32, /* supports guards and execute_fenced */
+    JOBQ_FEATURE_USER_STATEMENT = 32, /* supports jobq_push.guard and execute_fenced */
     JOBQ_FEATURE_TX_STATEMENT = 64,   /* supports tx_statement */
     JOBQ_FEATURE_EVICTION = 128       /* the server can be configured to evict jobs */
 };
@@ -64,7 +64,7 @@ typedef struct jobq_driver {
     const char *options;
     /* Returns whether the client library accepts an option that is not listed. May be NULL. */
     bool (*accepts_option)(const char *name);
-    /* NULL-terminated list of client library options, also for suggestions. May be NULL. */
+    /* NULL-terminated list of client library options, also for "did you mean". May be NULL. */
     const char *const *client_options;
 
     /* --- the connection --- */
@@ -84,7 +84,7 @@ typedef struct jobq_driver {
     /* Lists the workers that are alive or still have reserved jobs (jobq_batch_add_worker). */
     int (*workers)(void *store, jobq_batch *out);
     int (*wait)(void *store, const jobq_wait *params); /* JOBQ_WAIT_* or an error */
-    int (*watch)(void *store, jobq_watch *params);
+    int (*watch)(void *store, jobq_watch *params);     /* finds the queues that have work */
     int (*maintain)(void *store, jobq_maintenance *params);
 
     /* --- inspection --- */
@@ -97,7 +97,7 @@ typedef struct jobq_driver {
     /* --- administration --- */
     int (*update_jobs)(void *store, jobq_update_params *params); /* changes nothing on error */
     int (*change_queue)(void *store, jobq_queue_change *params); /* may be JOBQ_EUNSUPPORTED */
-    int (*control)(void *store, jobq_control *params);
+    int (*control)(void *store, jobq_control *params);           /* pauses and restart requests */
     /* Takes 1 to max_batch distinct jobs, which differ only in id, keep_ms and failure_hook. */
     int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);
     int (*clear)(void *store, jobq_clear_params *params);
@@ -122,26 +122,29 @@ typedef struct jobq_driver {
     int (*peek)(void *store, jobq_peek *params); /* the outputs of the ranges are initially zero */
     int (*kv_commit)(void *store, jobq_kv_commit *params);
 
-    /* --- attachments, restoring and the store's clock --- */
+    /* --- a job's saved steps and signals, jobs from another store, and the store's clock --- */
     int (*attachments)(void *store, jobq_attachments *params);
     int (*restore)(void *store, const jobq_restore *params);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
-    int (*execute_fenced)(void *store,
-                          jobq_fenced_params *params);        /* JOBQ_FEATURE_USER_STATEMENT */
-    int (*tx_statement)(void *store, jobq_tx_params *params); /* JOBQ_FEATURE_TX_STATEMENT */
-    const jobq_tx_dialect *tx_dialect; /* needs tx_statement; NULL if there can be no views */
+    /* Executes a handler's own statement, but only if its worker still holds the job. */
+    int (*execute_fenced)(void *store, jobq_fenced_params *params);
+    /* Builds the SQL that pushes or completes a job in the application's own transaction. */
+    int (*tx_statement)(void *store, jobq_tx_params *params);
+    /* The SQL for other writes in such a transaction, or NULL. Requires tx_statement. */
+    const jobq_tx_dialect *tx_dialect;
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
-    int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */
-    /* For test helpers. label_writes gives the following writes a label, or none if it is 0.
-     * undo_writes ends the labelling, and reverts the pushes, flows and signals with that label. */
+    int (*advance_time)(void *store, int64_t ms); /* moves the store's clock, for tests */
+    /* These imitate a rollback in applications' tests. label_writes gives the following writes a
+     * label (0 = none). undo_writes ends the labelling, and reverts the pushes, flows and signals
+     * with that label. */
     int (*label_writes)(void *store, int64_t label);
     int (*undo_writes)(void *store, int64_t label);
-    /* Required with tx_statement: lists the queues with pushes or signals that applications'
-     * transactions have left for the coordinator, that is, with a journal message that has an id.
-     * Sets only `queue`. */
+    /* Required with tx_statement. Lists the queues (only `queue` is set) with pushes or signals
+     * that applications have committed, but that no worker has applied yet. Those are stored as
+     * messages with a job id (interface/journal.h). */
     int (*deferred_queues)(void *store, jobq_batch *out);
     /* Required if `counts` takes longer the more jobs there are. */
     int (*count_backlog)(void *store, jobq_backlog_page *page);

@@ -14,7 +14,7 @@ enum { JOBQ_ACTIVITY_SUMS = 4 };
  * queue has such entries. */
 enum { JOBQ_ACTIVITY_METRICS = 3 };
 
-/* An entry of the activity log, the time series behind the dashboard (core/activity.h). For
+/* An entry of the activity log, the time series behind the dashboard (core/activity_log.h). For
  * example, one entry has a queue's backlog in one minute. The kind determines what the numbers
  * mean. No slice is absent.
  *
@@ -33,14 +33,18 @@ typedef struct jobq_activity {
 } jobq_activity;
 
 /* Selects the entries of one kind from `from_ms` on. Of those, it takes the newest until their
- * weights add up to at least `weight`. */
+ * weights add up to at least `weight`: with 60, the newest 60 entries of weight 1.
+ *
+ * read_activity returns these entries, and trim_activity deletes the others. pop_activity ignores
+ * the times, and removes and returns the oldest entries instead. */
 typedef struct {
     uint8_t kind;
-    jobq_slice queue; /* absent: all queues (read_activity), or none (trim_activity) */
+    /* If absent, read_activity reads all queues, and trim_activity deletes only by age. */
+    jobq_slice queue;
     int64_t from_ms, weight;
-    jobq_batch *out;
-    jobq_activity *entries; /* output of read_activity, newest first, allocated in the batch */
-    int64_t before_ms;      /* read_activity skips the entries from this time on; 0 = none */
+    jobq_batch *out;        /* owns the memory of `entries` */
+    jobq_activity *entries; /* output: a linked list, newest first for read_activity */
+    int64_t before_ms;      /* input: read_activity skips entries from this time on; 0 = none */
 } jobq_activity_range;
 
 #endif

@@ -22,18 +22,24 @@ enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
  * is recorded until the job is done or dead. A soft request never replaces a hard one. */
 typedef struct {
     jobq_slice id;
-    bool hard;
-    bool deletes;       /* delete a waiting job, as `clear` does, instead of making it dead */
-    bool skip_locked;   /* treat a job that another transaction has locked as not found */
-    bool only_waiting;  /* record no request for a reserved job */
-    bool only_reserved; /* treat a waiting job as not found */
-    bool skip_with_attachments; /* treat a job that has attachments as not found */
+
+    /* Which jobs to treat as not found: */
+    bool only_reserved;         /* a waiting job */
+    bool skip_locked;           /* a job that another transaction has locked */
+    bool skip_with_attachments; /* a job that has attachments */
+
+    /* If the job is reserved: */
+    bool hard;         /* the request is JOBQ_CANCEL_HARD */
+    bool only_waiting; /* record no request */
     /* With only_reserved: remove the job's request, even if it was made in an earlier delivery. */
     bool withdraws;
-    uint8_t reason;
-    int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
-    jobq_slice history;                   /* history entry to append, absent = none */
-    const struct jobq_push *failure_hook; /* see jobq_settlement */
+
+    /* If the job is waiting: */
+    bool deletes;       /* delete it, as `clear` does, instead of making it dead */
+    uint8_t reason;     /* why it is dead */
+    int64_t keep_ms;    /* how long the dead job is kept; 0 = forever */
+    jobq_slice history; /* an entry to append to its history; absent = none */
+    const struct jobq_push *failure_hook; /* the job that runs its `failed` callback, or NULL */
 
     /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved, JOBQ_ENOTFOUND
      * if it is neither waiting nor reserved. */
@@ -62,15 +68,15 @@ typedef struct {
     bool only_plain;       /* leave out the jobs that are journaled or have attachments */
     const jobq_slice *ids; /* distinct */
     size_t count;          /* at most max_batch */
-    /* NULL, or each job's jobq_record.fence as the caller has read it. A job whose fence is now
-     * higher has run in the meantime, and gets JOBQ_ENOTFOUND. */
+    /* NULL, or each job's delivery counter (jobq_record.fence) as the caller has read it. A job
+     * whose counter is now higher has run in the meantime, and gets JOBQ_ENOTFOUND. */
     const int64_t *fences;
     /* RETRY, RUN_NOW of one job: if the body is present, this is applied with the action. */
     jobq_payload_edit edit;
 
     /* Output, one per id: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  there is no such job in `states`
-     *   JOBQ_EPENDING   see only_plain
+     *   JOBQ_EPENDING   only_plain excludes the job
      *   JOBQ_ELIMIT     RETRY: the retention has expired
      *   JOBQ_EEXISTS    RETRY, RUN_NOW: another job owns the unique key
      *   JOBQ_EINVAL     RUN_NOW: the job awaits an attachment */
@@ -87,8 +93,8 @@ typedef struct {
     const jobq_slice *ids;     /* distinct, and of jobs that are not journaled */
     /* As in jobq_update_params, but checked only for jobs that have attachments. */
     const int64_t *fences;
-    /* The due time of an admitted or blocked job is lowered to this time. A job that was at the
-     * front of its group thus stays ahead in the target. */
+    /* Jobs under a limit (admitted or blocked, see admission.h) take turns by due time. Such a
+     * job's due time is lowered to this one, so that it stays ahead of later jobs in the target. */
     const int64_t *available_at_ms;
 
     /* Output: 0, or the first of these that applies:
@@ -101,14 +107,14 @@ typedef struct {
 /* Deletes the ready, delayed and blocked jobs of a queue, oldest first. */
 typedef struct {
     jobq_slice queue;
-    size_t limit;
+    size_t limit; /* the most jobs to delete in this call */
     /* Do not delete jobs that have attachments, which the core must read first. If the queue has
      * such a job, the driver may leave other jobs to the core too. */
     bool keeps_attached;
 
     /* Output: */
     size_t cleared;
-    bool more;
+    bool more; /* jobs may remain, so call again */
 } jobq_clear_params;
 
 /* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, blocked, reserved

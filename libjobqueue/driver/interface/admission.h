@@ -25,7 +25,7 @@ enum {
     /* A rate limit has allowed one start, so a second delivery needs a new admission. Drivers only
      * store this flag. */
     JOBQ_ADMISSION_RATE_LIMITED = 4,
-    JOBQ_ADMISSION_STARTED = 8, /* set by JOBQ_OP_STARTED */
+    JOBQ_ADMISSION_STARTED = 8, /* the worker has reported that start (JOBQ_OP_STARTED) */
     /* Marks a blocked job whose removal the coordinator must learn of, such as a paused job at the
      * front of a group that runs in order. Drivers need no code for this flag, because they write a
      * journal entry whenever they remove or replace a job that has any flag. */
@@ -52,7 +52,7 @@ enum {
 typedef struct {
     jobq_slice group;
     int64_t count; /* at least 1 */
-    int64_t mark;  /* the core's own bookkeeping, which the shortfall entry returns */
+    int64_t mark;  /* the group's total arrivals so far; only copied to the shortfall entry */
     uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
 } jobq_admission;
 
@@ -64,14 +64,17 @@ typedef struct {
     bool was_attempted; /* it has failures, crashes, releases or suspensions */
     int64_t enqueued_at_ms;
     /* These fields order the blocked jobs of a lane, and are comparable between lanes: */
-    bool goes_first;
+    bool goes_first; /* ahead of all others, such as an ORDERED job that is due for its retry */
     uint8_t priority;
-    int64_t available_at_ms, sequence;
+    int64_t available_at_ms; /* when it became due */
+    int64_t sequence;        /* the order of the pushes */
 } jobq_peeked_job;
 
 /* Selects the first `limit` blocked jobs of one lane, in the order in which they would be admitted.
- * If `lane` is absent, it instead selects up to `limit` ready jobs that are admitted, were not
- * rescued, and have a priority below `below_priority`, lowest priority first. */
+ *
+ * A range without a lane finds admissions to take back, for example when more urgent jobs arrive.
+ * It selects up to `limit` admitted jobs that are still ready and have a priority below
+ * `below_priority`, lowest first. It leaves out jobs that were recovered from a dead worker. */
 typedef struct {
     jobq_slice lane;
     uint8_t below_priority;

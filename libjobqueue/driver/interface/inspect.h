@@ -17,16 +17,17 @@ enum { JOBQ_LIST_CURSOR_MAX = 800 }; /* bytes */
 
 /* Lists one page of the jobs in a state. Only dead jobs can be listed across queues. */
 typedef struct {
-    jobq_slice queue;      /* absent = all (dead only) */
-    jobq_slice group;      /* blocked only; absent = any */
-    uint8_t state, reason; /* reason: 0 = any, JOBQ_REASON_ANY_FAILURE, or one reason */
+    jobq_slice queue; /* absent = all (dead only) */
+    jobq_slice group; /* blocked only; absent = any */
+    uint8_t state;    /* a jobq_state */
+    uint8_t reason;   /* why the jobs are dead: one reason, JOBQ_REASON_ANY_FAILURE, or 0 = any */
     /* With JOBQ_DELAYED: list the jobs of jobq_counts.retrying instead, in any fixed order. */
     bool retrying;
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */
     size_t limit;
     jobq_slice after; /* cursor from the previous page; absent = first page */
     bool keys_only;   /* leave out header, body, error, history */
-    bool omits_large; /* see JOBQ_LARGE_BYTES; not together with keys_only */
+    bool omits_large; /* leave out values above JOBQ_LARGE_BYTES; not with keys_only */
     jobq_batch *out;
 
     /* Output: `next` is the cursor of the next page and is absent on the last page. `last` is the
@@ -36,9 +37,10 @@ typedef struct {
 
 /* The number of a queue's jobs in each state. */
 typedef struct {
-    int64_t ready, delayed, blocked, reserved, dead, capacity;
+    int64_t ready, delayed, blocked, reserved, dead;
+    int64_t capacity;  /* the most jobs that the queue may hold; 0 = no limit */
     int64_t cancelled; /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
-    /* The jobs that wait for another try, and not for an attachment. There are two cases:
+    /* The jobs that wait for another try, and not for a value such as a signal. Two cases count:
      * - The job is ready, delayed or blocked, and has failures or crashes.
      * - The job is delayed, and has an error, suspensions and no releases. That combination means
      *   that one of its steps will be retried. */
@@ -59,15 +61,18 @@ enum {
  * Each call counts the next page of one JOBQ_BACKLOG_* part. */
 typedef struct {
     jobq_slice queue;
-    int part; /* JOBQ_BACKLOG_* */
-    int64_t limit;
-    /* The sort key (lane, encoded priority, due time, primary key) after which the page starts,
-     * initially -1 and an empty lane. The driver moves it to the page's last job, and allocates the
-     * lane in `out`. */
-    int64_t rank, time, seq;
-    jobq_slice lane;
-    jobq_batch *out;
-    int64_t count; /* output */
+    int part;      /* JOBQ_BACKLOG_* */
+    int64_t limit; /* the size of a page */
+
+    /* The sort key after which the page starts. The driver moves it to the page's last job. For the
+     * first page, the numbers are -1 and the lane is empty. */
+    int64_t rank;    /* the priority, as the driver encodes it */
+    int64_t time;    /* the due time */
+    int64_t seq;     /* the primary key */
+    jobq_slice lane; /* sorts before the numbers */
+
+    jobq_batch *out; /* owns the memory of the new `lane` */
+    int64_t count;   /* output */
 } jobq_backlog_page;
 
 #endif

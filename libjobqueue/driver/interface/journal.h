@@ -19,33 +19,37 @@ typedef enum {
     JOBQ_JOURNAL_ARRIVAL,   /* `count` jobs of `group` became blocked */
     JOBQ_JOURNAL_CHANGE,    /* one job's admission flags changed, or it had an `event` */
     JOBQ_JOURNAL_SHORTFALL, /* a jobq_admission found `count` fewer jobs than it asked for */
-    JOBQ_JOURNAL_MESSAGE    /* `data` was appended by a commit */
+    JOBQ_JOURNAL_MESSAGE    /* `data` is a request to the coordinator, opaque to drivers */
 } jobq_journal_kind;
 
 /* What happened to a job that was pushed with `journaled`. */
 typedef enum {
     JOBQ_JOB_EVENT_NONE,
-    JOBQ_JOB_EVENT_DONE,        /* `data` is the settlement's stored_result */
+    JOBQ_JOB_EVENT_DONE,        /* `data` is the job's result */
     JOBQ_JOB_EVENT_DEAD,        /* `reason` says why */
     JOBQ_JOB_EVENT_CLEARED,     /* the job was deleted while it was waiting */
     JOBQ_JOB_EVENT_RETRIED,     /* the dead job was retried */
     JOBQ_JOB_EVENT_DEAD_DELETED /* the dead job was deleted */
 } jobq_job_event;
 
-/* One entry of a queue's journal. Fields that do not apply to its kind are zero. */
+/* One entry of a queue's journal. Each kind uses these fields, and leaves the others zero:
+ *
+ *     ARRIVAL    group, count
+ *     CHANGE     group, old_admission, new_admission; with an event also id, header, reason, data
+ *     SHORTFALL  group, count; old_admission and mark are the jobq_admission's `flags` and `mark`
+ *     MESSAGE    data; if an application's transaction wrote it (jobq_tx_dialect.message_add), also
+ *                the time of the write in mark, and possibly id
+ */
 typedef struct {
-    int64_t position[2]; /* identifies the entry; only the driver interprets it */
-    uint8_t kind;        /* a jobq_journal_kind */
-    /* CHANGE: the job's JOBQ_ADMISSION_* flags before and after. SHORTFALL: old_admission is the
-     * admission's `flags`. */
-    uint8_t old_admission, new_admission;
-    uint8_t event, reason; /* CHANGE: a jobq_job_event, and the reason of JOBQ_JOB_EVENT_DEAD */
-    jobq_slice group;      /* absent for a message, and for a job without a group */
+    int64_t position[2];                  /* identifies the entry; only the driver interprets it */
+    uint8_t kind;                         /* a jobq_journal_kind */
+    uint8_t old_admission, new_admission; /* JOBQ_ADMISSION_*: how the job counts against limits */
+    uint8_t event;                        /* a jobq_job_event */
+    uint8_t reason;                       /* why the job is dead */
+    jobq_slice group;                     /* such as a tenant; absent if the job has none */
     int64_t count;
-    /* SHORTFALL: a copy of jobq_admission.mark. MESSAGE from jobq_tx_dialect.message_add: the time
-     * at which it was written. Such a message may also have `id`. */
     int64_t mark;
-    jobq_slice id, header; /* CHANGE with an event: the job's id and header */
+    jobq_slice id, header; /* the job's id and encoded options */
     jobq_slice data;
 } jobq_journal_entry;
 

@@ -46,10 +46,14 @@ typedef struct {
 /* Reads a queue's keys and journal, after optionally taking its claim. */
 typedef struct {
     jobq_slice queue;
+
+    /* --- the claim --- */
     /* If `claim` is not 0, it becomes the queue's claim token for claim_ms, unless another claim
      * has not expired yet. `force` replaces an unexpired claim too. */
     int64_t claim, claim_ms;
     bool force;
+
+    /* --- what to read --- */
     jobq_kv *keys; /* the driver sets each value */
     size_t key_count;
     jobq_kv_range *ranges;
@@ -63,7 +67,7 @@ typedef struct {
     size_t max_bytes;
     jobq_batch *out;
 
-    /* Output: */
+    /* --- output --- */
     bool claim_refused; /* another process has the claim, so nothing was read */
     int64_t now_ms;
     int64_t wake_at_ms; /* `wake_at_ms` and `flags` of the last commit that had a claim */
@@ -87,45 +91,56 @@ enum {
 /* Changes one queue atomically. */
 typedef struct {
     jobq_slice queue;
+
+    /* --- the claim --- */
     /* If not 0, the commit applies only if this is still the queue's claim token, whether or not
      * the claim has expired. It then releases the claim and stores `wake_at_ms` and `flags`. */
     int64_t claim;
-    int64_t wake_at_ms;    /* when the coordinator must next run; 0 = never */
-    uint8_t flags;         /* JOBQ_QUEUE_* */
+    int64_t wake_at_ms; /* when the coordinator must next run; 0 = never */
+    uint8_t flags;      /* JOBQ_QUEUE_* */
+
+    /* --- the key-value map --- */
     const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
     size_t write_count;
     /* An optional compare-and-swap condition for a commit with a claim: one of the keys in
-     * `writes`, and the value that was read (empty if there was none). It is needed because a view
-     * (tx_dialect.h) writes keys without taking the claim. A driver that supports views locks the
-     * key, and reports JOBQ_COMMIT_CLAIM_LOST if the value has changed. */
+     * `writes`, and the value that was read (empty if there was none). It is needed because an
+     * application's own transaction (tx_dialect.h) writes keys without the claim. A driver that
+     * allows that locks the key, and reports JOBQ_COMMIT_CLAIM_LOST if the value has changed. */
     jobq_kv expected;
+
+    /* --- the journal --- */
     /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
     const jobq_journal_entry *entries, *arrivals;
     size_t entry_count, arrival_count;
     const jobq_slice *messages; /* appended to the journal in this order */
     size_t message_count;
-    /* Jobs to push to this queue, without a guard. Each gets its own result. A rejected job does
-     * not fail the commit, except as `must_fit` says. They all have fresh_id and
-     * JOBQ_DUPLICATE_KEEP, unless the driver implements `deferred_queues` (see
-     * jobq_push.deferred). */
-    jobq_push *pushes;
-    size_t push_count;
-    bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
-    /* Fail with JOBQ_EBUSY if a row that the pushes or `expected` need stays locked for more than
-     * a few milliseconds. */
-    bool no_wait;
-    /* The commit advances work that is already stored, so a store that is out of memory should
-     * accept it. A claim implies this, unless `must_fit` is set. */
-    bool helps_to_drain;
+
+    /* --- jobs under limits (admission.h) --- */
     /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. Apply these before
      * `admissions`. */
     const jobq_move *moves;
     size_t move_count;
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
+
+    /* --- new jobs for this queue --- */
+    /* Each gets its own result. A rejected job does not fail the commit, except as `must_fit` says.
+     * None has a guard. Only a driver that defers pushes (jobq_push.deferred) must handle ids that
+     * may exist, and an on_duplicate other than JOBQ_DUPLICATE_KEEP. */
+    jobq_push *pushes;
+    size_t push_count;
+    bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
+
+    /* --- how to commit --- */
+    /* Fail with JOBQ_EBUSY if a row that the pushes or `expected` need stays locked for more than
+     * a few milliseconds. */
+    bool no_wait;
+    /* The commit advances work that is already stored, so a store that is out of memory should
+     * accept it. A claim implies this, unless `must_fit` is set. */
+    bool helps_to_drain;
     uint8_t replicas; /* JOBQ_REPLICAS_* */
 
-    /* Output: */
+    /* --- output --- */
     int result;        /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
     bool unreplicated; /* initially false; see JOBQ_REPLICAS_BEFORE_OTHER_QUEUES */
     int64_t now_ms;

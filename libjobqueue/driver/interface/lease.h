@@ -18,20 +18,24 @@
 typedef struct {
     jobq_slice worker;
     int64_t lease_ms;
-    /* Replaces the running list: the deliveries that count as crashed if the lease expires. */
+    /* Replaces the stored list of the jobs that the worker has started. If the lease expires, these
+     * count as crashed, unlike the jobs that it has only prefetched. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
-     * `queues`, `handlers` (as "name@version") and `schedules` (as "name@hash") ends with a
-     * newline. `label` is the worker's name and may be absent. `status` changes with every renewal
-     * (core/worker_status.h). */
-    jobq_slice host, queues, handlers, label, status, schedules;
+
+    /* The worker's description. If `host` is absent, the stored description is kept. */
+    jobq_slice host;
+    jobq_slice queues;    /* "high\ndefault\n" */
+    jobq_slice handlers;  /* "name@version\n" for each */
+    jobq_slice label;     /* the worker's name; may be absent */
+    jobq_slice status;    /* changes with every renewal (core/worker_status.h) */
+    jobq_slice schedules; /* "name@hash\n" for each */
     int64_t pid, processes;
 
     /* Output: */
     int64_t now_ms;
     int64_t reserved;        /* number of jobs reserved by this worker */
-    int64_t control_version; /* as in jobq_exchange */
+    int64_t control_version; /* changes with each pause, resume, restart and cancel request */
 } jobq_renewal;
 
 /* A worker as its last jobq_renewal described it. `running` and `reserved` count its jobs. */
@@ -44,18 +48,23 @@ jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
 /* Makes due delayed jobs ready, rescues jobs of expired workers and purges expired data. */
 typedef struct {
-    size_t limit;             /* maximum number of jobs to process */
-    int64_t stalls_per_crash; /* this many rescues in a row before a start count as one crash */
-    bool allow_rescue;        /* rescue jobs of expired workers; false just after an outage */
-    /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the
-     * length of the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no
-     * entry is written. */
+    size_t limit; /* maximum number of jobs to process */
+    /* A job "stalls" if it is rescued before it has started. This many stalls in a row count as one
+     * crash, so that a job cannot be rescued forever. */
+    int64_t stalls_per_crash;
+    /* False just after an outage of the store, so that live workers can first renew their lease. */
+    bool allow_rescue;
+    /* A crash adds an entry to the job's history, unless the head is absent. Only the driver knows
+     * which worker died, so it assembles the entry:
+     *
+     *     head | length of the worker's id (1 byte) | the id | tail */
     jobq_slice crash_entry_head, crash_entry_tail;
 
     /* Output: */
     size_t handled;
-    bool more; /* the limit was reached: call again soon */
-    int64_t now_ms, next_due_ms;
+    bool more;           /* the limit was reached: call again soon */
+    int64_t now_ms;      /* the store's clock */
+    int64_t next_due_ms; /* when maintenance is next needed */
 } jobq_maintenance;
 
 #endif

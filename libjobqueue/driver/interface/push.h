@@ -20,7 +20,7 @@ enum {
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body,
      * group and due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
-     * If the owner is reserved or has attachments, the push creates or replaces the owner's single
+     * If the owner is reserved or has saved steps or signals, the push creates or replaces its one
      * successor: a job that waits for the key. A successor counts as delayed and cannot be
      * reserved. It takes over the key atomically when the owner releases it, and then waits for its
      * own due time.
@@ -30,41 +30,49 @@ enum {
     JOBQ_DUPLICATE_ERROR /* the same as KEEP for a driver */
 };
 
-/* A job to store. The first fields are as in jobq_record. */
+/* A job to store. */
 typedef struct jobq_push {
-    jobq_slice id, queue, name, header, body, unique;
-    int32_t version;
+    jobq_slice id, queue, name;
+    jobq_slice header, body; /* its encoded options and its payload, both opaque to drivers */
+    int32_t version;         /* of the handler */
     uint8_t priority;
-    uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
-    /* The options `track` (keep the result) and `idempotent_for` (how long the id stays in use
-     * after the job ends, or 0). A driver only stores and returns them. They are separate from the
-     * header, which JOBQ_DUPLICATE_REPLACE overwrites. A `failure_hook` has neither. */
-    bool tracked;
-    int64_t dedup_ms;
+
+    /* --- when it may run --- */
+    int64_t delay_ms; /* relative to the store's clock; <= 0 means ready now */
+    int64_t at_ms;    /* absolute, 0 = use delay_ms; a past time = now */
+    jobq_slice group; /* if present, the job waits for this group's limits (admission.h) */
+
+    /* --- when it ends --- */
+    /* A driver only stores and returns these two. They are not in the header, because
+     * JOBQ_DUPLICATE_REPLACE overwrites that. A job that runs a `failed` callback has neither. */
+    int64_t dedup_ms; /* how long the id then stays in use, or 0 */
+    bool tracked;     /* the result is kept */
+
+    bool journaled; /* report the end in the journal, for the job's chain or batch */
+
+    /* --- whether it is stored --- */
+    jobq_slice unique; /* the unique key; absent = none */
     /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
     int64_t max_wait_ms;
+    uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
+    bool fresh_id;        /* the id was just generated, so the driver need not check it */
+    bool idempotent;      /* the caller accepts an existing id; drivers ignore this */
+    bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
     /* An optional condition, evaluated atomically with the push. The job is stored only if the
      * first column of the first row is not NULL, 0 or an empty string. On Redis the script must not
      * return nil, false or 0. */
     const jobq_statement *guard;
-    /* The id was generated for this push, so the driver may skip the duplicate check. */
-    bool fresh_id;
-    bool idempotent; /* core only: an existing id is not an error */
-    /* Only for a push in an application's transaction (tx_statement): the whole push, encoded as a
-     * journal message. Checking a unique key there would lock rows until the application commits,
-     * so on a database server every push with a unique key has this field.
+
+    /* --- in an application's transaction (tx_statement) --- */
+    /* The whole push, encoded as a journal message. Checking a unique key would lock rows until the
+     * application commits, so on a database server every push with a unique key has this field.
      *
      * If it is present, a server's driver appends it to the queue's journal instead of storing the
      * job, and the coordinator pushes the job later. The driver must lock nothing, and must report
      * JOBQ_PUSH_STORED with the push's own id even if the queue is full. */
     jobq_slice deferred;
-    jobq_slice group;     /* absent = none. A job in a group is blocked until it is admitted. */
-    bool journaled;       /* report the job's end in the queue's journal (jobq_job_event) */
-    bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
-    int64_t delay_ms;     /* relative to the store's clock; <= 0 means ready now */
-    int64_t at_ms;        /* absolute, 0 = use delay_ms; a past time = now */
 
-    /* Output: */
+    /* --- output --- */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
      *   JOBQ_PUSH_STORED    the job was stored
      *   JOBQ_PUSH_CONFLICT  `key_owner` is the id of the key's owner

@@ -49,31 +49,34 @@ enum { JOBQ_LARGE_BYTES = 4096 };
  * filter for listings that matches all the others. */
 enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
 
-/* A job as read from a store. `body` is its payload, `header` its encoded options, and `unique` its
- * unique key. `state` is a jobq_state, and `reason` says why a job is dead. Drivers leave the
- * fields marked "core only" zero. */
+/* A job as read from a store. */
 typedef struct jobq_record {
     struct jobq_record *next;
-    jobq_slice id, queue, name, header, body, unique;
+    jobq_slice id, queue, name;
+    jobq_slice header, body; /* its encoded options and its payload */
+    jobq_slice unique;       /* its unique key */
+    int32_t version;         /* of the handler */
+    uint8_t priority;
+    uint8_t state;    /* a jobq_state */
+    uint8_t reason;   /* why it is dead */
+    bool tracked;     /* its result is kept */
+    int64_t dedup_ms; /* how long its id stays in use after it ends */
+
+    /* Its times, by the store's clock: */
+    int64_t enqueued_at_ms, available_at_ms, reserved_until_ms, died_at_ms;
+    int64_t deadline_base_ms; /* deadlines count from this: the push, manual retry or replacement */
+
+    /* Its deliveries: */
     jobq_lease_token token; /* set only by exchange and list_reserved */
     jobq_counters counters;
-    int64_t fence; /* increases with every delivery and is never reset */
-    /* Relative deadlines count from deadline_base_ms: the push, manual retry or replacement. */
-    int64_t enqueued_at_ms, deadline_base_ms;
-    int64_t available_at_ms, reserved_until_ms, died_at_ms;
-    int32_t version;
-    uint8_t priority, state, reason;
-    bool was_rescued;   /* it was taken back ("rescued") from a worker whose lease expired */
-    uint8_t cancel;     /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
-    jobq_slice group;   /* what limits count it under (admission.h); absent = none */
-    uint8_t admission;  /* JOBQ_ADMISSION_* */
-    bool journaled;     /* its end is reported in the journal (journal.h) */
-    bool tracked;       /* its result is kept */
-    uint8_t flow_check; /* core only: whether the job's chain or batch lets it start */
-    int64_t dedup_ms;   /* how long its id stays in use after it ends */
-    const struct jobq__hold *hold; /* core only: set if a pause or limit keeps it from starting */
-    jobq_slice arguments;          /* core only: the arguments kept in a completed job's summary */
-    size_t deleted_body_bytes;     /* core only: the size that a completed job's body had */
+    int64_t fence;    /* increases with every delivery; unlike the counters, it is never reset */
+    bool was_rescued; /* it was taken back from a worker whose lease expired */
+    uint8_t cancel;   /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
+
+    /* For chains and batches (journal.h), and for concurrency and rate limits (admission.h): */
+    bool journaled;    /* its end is reported to its chain or batch */
+    uint8_t admission; /* JOBQ_ADMISSION_*: how it counts against the limits */
+    jobq_slice group;  /* whose limits apply, such as a tenant's; absent = none */
 
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
@@ -90,17 +93,19 @@ typedef struct jobq_record {
     /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
 
-    /* Whether data is saved with the job (jobq_attachments). Set by find, list (even with
-     * keys_only) and exchange. It may stay true after all attachments were deleted. exchange may
-     * overlook those added since the job's previous delivery ended. */
+    /* Its "attachments", the values that are saved with it, such as signals and step results: */
+    /* Set by find, list (even with keys_only) and exchange. It may stay true after all were
+     * deleted. exchange may overlook those added since the job's previous delivery ended. */
     bool has_attachments;
-    /* The key of the attachment, such as a signal, for which the job waits. Set like
-     * unique_role. */
-    jobq_slice awaited;
-
-    /* Used only by restore: */
-    const jobq_kv *attachments;
+    jobq_slice awaited;         /* the key for which the job waits; set like unique_role */
+    const jobq_kv *attachments; /* only as an input of the operation `restore` */
     size_t attachment_count;
+
+    /* Set by the core. Drivers leave these zero: */
+    uint8_t flow_check;            /* whether the job's chain or batch lets it start */
+    const struct jobq__hold *hold; /* set if a pause or limit keeps it from starting */
+    jobq_slice arguments;          /* the arguments kept in a completed job's summary */
+    size_t deleted_body_bytes;     /* the size that a completed job's body had */
 } jobq_record;
 
 /* Receives a driver's output. The caller owns it; the driver fills it with the functions below. */

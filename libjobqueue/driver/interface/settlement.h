@@ -23,15 +23,25 @@ enum {
     JOBQ_OP_DEAD,
     JOBQ_OP_FREE_KEY, /* release the unique key; the job stays reserved under the same token */
     JOBQ_OP_PROGRESS, /* store `stored_result` as progress; the job stays reserved */
-    JOBQ_OP_STARTED,  /* add JOBQ_ADMISSION_STARTED; the job stays reserved */
+    JOBQ_OP_STARTED,  /* add JOBQ_ADMISSION_STARTED, for rate limits; the job stays reserved */
     JOBQ_OP_BLOCK     /* undo the reservation and make the job wait for an admission */
 };
 
-/* A change to a reserved job (JOBQ_OP_*), which applies only if the token is still valid. */
+/* A change to a reserved job. */
 typedef struct {
-    jobq_lease_token token;
+    jobq_lease_token token; /* the change applies only if this reservation is still valid */
     jobq_slice id, queue;
-    int64_t delay_ms, keep_ms;
+    uint8_t op; /* JOBQ_OP_* */
+
+    /* The arguments, with the values of `op` that use them: */
+    uint8_t reason;      /* DEAD: why */
+    uint8_t priority;    /* RETRY with a body: the new priority */
+    bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
+    /* RETRY: the job waits for a value such as a signal (attachments.h), and delay_ms is its
+     * timeout. If the value has already arrived, the job is not delayed. */
+    bool awaits;
+    int64_t delay_ms;         /* RETRY */
+    int64_t keep_ms;          /* DONE, DEAD: how long the job is retained */
     jobq_counters counters;   /* RETRY, DEAD: the new values (deliveries is ignored) */
     jobq_slice error;         /* replaces the last error; absent = keep the stored one */
     jobq_slice history;       /* appended, the last 10 are kept; absent = none */
@@ -44,11 +54,6 @@ typedef struct {
     /* An optional internal job that runs the dead job's `failed` callback. It is inserted
      * atomically with a successful settlement, unless its id already exists. */
     const struct jobq_push *failure_hook;
-    uint8_t op, reason, priority;
-    bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
-    /* RETRY: the job waits for an attachment, such as a signal, and delay_ms is its timeout. If the
-     * attachment has already arrived, the job is not delayed. */
-    bool awaits;
 
     /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or
      * JOBQ_EBUSY (see jobq_exchange.skip_locked). */

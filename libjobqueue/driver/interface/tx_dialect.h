@@ -24,16 +24,21 @@ typedef struct {
 typedef struct {
     int default_port;
     bool sends_hex; /* binary parameters are text of the form \x00ff */
-    /* Identifies the connection's database, and must succeed even if that has no store. A server
-     * returns jobq_database's id and version, and a name for error messages. For a database file,
-     * the third value is its path. */
+
+    /* --- checking that the application is connected to the store's database --- */
+    /* Returns three columns: jobq_database's id and version, and the database's name for error
+     * messages (or its path, if it is a file). Must succeed even if the database has no store. */
     const char *database_get;
     /* Servers only: identifies the database of the store's own connection, for comparison. */
     int (*identify)(void *store, jobq_database *database);
+
+    /* --- checking that new jobs fit into the queue --- */
     const char *capacity_get; /* (queue) returns its capacity, NULL or no row */
     const char *size_get;     /* (queue) returns the number of jobs that occupy capacity */
-    const char *key_get;      /* (queue, key) returns the value in hexadecimal, or no row */
-    /* Like key_get, but used after key_swap. It ignores the transaction's snapshot. */
+
+    /* --- the key-value map and the journal --- */
+    const char *key_get; /* (queue, key) returns the value in hexadecimal, or no row */
+    /* Like key_get, but ignores the transaction's snapshot. It shows the outcome of a key_swap. */
     const char *key_get_latest;
     const char *keys_add;     /* an INSERT, to which a list of keys_add_row is appended */
     const char *keys_add_row; /* (queue, key, value) */
@@ -45,6 +50,7 @@ typedef struct {
      * two columns: the queue, and 1 for a dead job or else 0. */
     const char *job_queue_get;
 
+    /* --- SQLite --- */
     /* True for SQLite, where the application's transaction blocks all other writers, including the
      * store's own connection. tx_statement must then work without a store handle, and the fields
      * below are required. */
@@ -55,10 +61,11 @@ typedef struct {
     /* Begin and commit an empty transaction. This tests for an open one, in which the begin
      * fails. */
     const char *empty_begin, *empty_commit;
-    const char *queue_add; /* (queue) creates it unless it exists */
-    const char *has_schema, *version_get;
-    int version;
-    const char *schema; /* the statements that create the schema */
+    const char *queue_add;   /* (queue) creates it unless it exists */
+    const char *has_schema;  /* returns whether the store's tables exist */
+    const char *version_get; /* returns their version, and the oldest one compatible with it */
+    int version;             /* the version that `schema` creates */
+    const char *schema;      /* the statements that create the schema */
     /* Returns the length of the first statement in `sql`, or 0 if there is none or no memory. */
     size_t (*statement_length)(const char *sql);
 } jobq_tx_dialect;

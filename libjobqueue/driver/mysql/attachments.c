@@ -85,23 +85,29 @@ static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
 }
 
 /* Rejects the call in params->result if one of the names to write exists. */
-static int check_keys_are_new(mysql_store *store, jobq_attachments *params, const job_row *job)
+static int check_names_are_new(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
-    int rc = 0;
-
-    for (size_t i = 0; i < params->write_count && job->has_attachments && rc == 0; i++)
-        rc =
+    if (!job->has_attachments)
+        return 0;
+    for (size_t i = 0; i < params->write_count; i++) {
+        const int found =
             jobq__mysql_select_row(store, SQL_ATTACHMENT_EXISTS,
                                    ARGS(int_arg(job->seq), bytes_arg(params->writes[i].key)), NULL);
-    if (rc > 0)
-        params->result = JOBQ_EEXISTS;
-    return rc < 0 ? rc : 0;
+
+        if (found < 0)
+            return found;
+        if (found) {
+            params->result = JOBQ_EEXISTS;
+            break;
+        }
+    }
+    return 0;
 }
 
-/* Inserts two marker rows, which sort before and after the job's attachments. InnoDB also locks the
- * gaps next to the rows that it scans. The markers confine such locks to this job.
+/* Inserts two boundary rows, which sort before and after the job's attachments. InnoDB also locks
+ * the gaps next to the rows that it scans. The boundaries confine such locks to this job.
  *
- * The markers can exist already if someone has truncated jobqueue_job, so that primary keys are
+ * They can exist already if someone has truncated jobqueue_job, so that primary keys are
  * reused. The attachments that the earlier job left behind are then deleted first. */
 static int add_boundaries(mysql_store *store, const job_row *job)
 {
@@ -140,10 +146,10 @@ static int write_values(mysql_store *store, const jobq_attachments *params, cons
     return rc ? rc : jobq__mysql_insert_rows(store, SQL_ATTACHMENTS_SET, rows, ROW_SIZE, count);
 }
 
-static bool writes_key(const jobq_attachments *params, jobq_slice key)
+static bool writes_name(const jobq_attachments *params, jobq_slice name)
 {
-    for (size_t i = 0; key.p && i < params->write_count; i++)
-        if (jobq__slice_equal(params->writes[i].key, key))
+    for (size_t i = 0; name.p && i < params->write_count; i++)
+        if (jobq__slice_equal(params->writes[i].key, name))
             return true;
     return false;
 }
@@ -180,7 +186,7 @@ static jobq_slice next_awaited_name(const jobq_attachments *params, const job_ro
      * for has already been written, the job need not wait for it. */
     if (is_fenced(params) && is_change(params))
         return params->awaited_value.p ? none : params->awaited;
-    return writes_key(params, job->awaited) ? none : job->awaited;
+    return writes_name(params, job->awaited) ? none : job->awaited;
 }
 
 static int update_job_row(mysql_store *store, const job_row *job, bool has_attachments,
@@ -211,7 +217,7 @@ static int apply_to_job(mysql_store *store, jobq_attachments *params, job_row *j
         rc = read_awaited_value(store, params, job);
     if (rc == 0)
         rc = update_job_row(store, job, has_attachments, next_awaited_name(params, job));
-    if (rc == 0 && writes_key(params, job->awaited))
+    if (rc == 0 && writes_name(params, job->awaited))
         rc = end_delay(store, job);
     if (rc == 0 && params->read && has_attachments)
         rc = read_all_values(store, params, job);
@@ -224,7 +230,7 @@ static int use_separate_statements(mysql_store *store, jobq_attachments *params)
     int rc = find_job(store, params, &job);
 
     if (rc == 0 && params->result == 0 && params->only_new)
-        rc = check_keys_are_new(store, params, &job);
+        rc = check_names_are_new(store, params, &job);
     if (rc != 0 || params->result != 0)
         return rc;
     return apply_to_job(store, params, &job);

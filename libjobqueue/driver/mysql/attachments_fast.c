@@ -5,7 +5,10 @@
  * rejects, nothing changes and attachments.c takes over.
  *
  * A call from the job's own worker is "fenced": it applies only while that worker still has the job
- * reserved, which params->token proves.
+ * reserved, which params->token proves with the job's primary key (seq) and a random nonce.
+ *
+ * Besides its `writes`, a call can ask to return all values (`read`), to be rejected if a name
+ * exists (`only_new`), or to make the job wait until a name is written (`awaited`).
  */
 #include "driver/mysql/attachments.h"
 #include "driver/mysql/sql/queries/attachments_fast.sql.inc"
@@ -48,11 +51,10 @@ static bool can_write_at_once(const mysql_store *store, const jobq_attachments *
     return bytes <= jobq__mysql_max_statement_bytes(store);
 }
 
-/* For MariaDB: sends the whole transaction as one BEGIN ... END block. Returns 1 if the statement
- * did the whole call, 0 if nothing has changed, or an error. */
-static int try_compound_write(mysql_store *store, jobq_attachments *params)
+/* Executes the BEGIN ... END block. Returns 1 with its first result, 0 without one, or an error. */
+static int send_compound_write(mysql_store *store, const jobq_attachments *params,
+                               jobq__sql_rows **rows_out)
 {
-    enum { ACCEPTED, NOW, AWAITED_VALUE };
     jobq_slice names[MAX_WRITES_AT_ONCE] = {{0}}, values[MAX_WRITES_AT_ONCE] = {{0}};
     const mysql_call call = {.sql = SQL_ATTACHMENTS_WRITE_AT_ONCE,
                              .args = ARGS(int_arg(jobq__sql_token_seq(params->token)),
@@ -64,12 +66,7 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
                                           int_arg((int64_t)params->write_count),
                                           int_arg(params->only_new), bytes_arg(params->awaited)),
                              .repeat = params->write_count};
-    jobq__sql_rows *row = NULL;
-    bool accepted;
-    int rc;
 
-    if (!can_write_at_once(store, params))
-        return 0;
     for (size_t i = 0; i < params->write_count; i++) {
         names[i] = params->writes[i].key;
         values[i] = params->writes[i].value;
@@ -78,7 +75,22 @@ static int try_compound_write(mysql_store *store, jobq_attachments *params)
     /* Until the reply arrives, the block's transaction may be open or already committed. If the
      * connection is lost while in_doubt is set, the write's outcome is reported as unknown. */
     store->in_transaction = store->in_doubt = true;
-    rc = jobq__mysql_first_result(store, &call, &row);
+    return jobq__mysql_first_result(store, &call, rows_out);
+}
+
+/* For MariaDB: sends the whole transaction as one BEGIN ... END block. Returns 1 if the statement
+ * did the whole call, 0 if nothing has changed, or an error. */
+static int try_compound_write(mysql_store *store, jobq_attachments *params)
+{
+    enum { ACCEPTED, NOW, AWAITED_VALUE };
+    jobq__sql_rows *row = NULL;
+    bool accepted;
+    int rc;
+
+    if (!can_write_at_once(store, params))
+        return 0;
+    rc = send_compound_write(store, params, &row);
+    /* The error handler returns 0 if the server or a proxy does not support such blocks. */
     if (rc <= 0 || !row->next(row))
         return jobq__mysql_handle_compound_error(store,
                                                  rc < 0 ? rc : jobq__mysql_missing_result_error());

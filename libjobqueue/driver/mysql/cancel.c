@@ -40,13 +40,18 @@ typedef struct {
 /* The jobs of one cancel call. Waiting jobs are cancelled here. Reserved jobs only get a cancel
  * request, on which their worker acts. */
 typedef struct {
-    jobq_slice ids[MYSQL_MAX_BATCH];
+    jobq_slice ids[MYSQL_MAX_BATCH]; /* of all requested jobs */
+
     /* Parallel arrays for the waiting jobs. keys[i] is the unique key to pass on, or NULL. */
     int64_t seqs[MYSQL_MAX_BATCH], retentions_ms[MYSQL_MAX_BATCH];
     jobq_slice histories[MYSQL_MAX_BATCH], queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
-    jobq_push *hooks; /* the jobs that run the application's `failed` callbacks */
+    size_t waiting_count;
+
+    jobq_push *hooks; /* new jobs that run the waiting jobs' `failed` callbacks */
+    size_t hook_count;
+
     int64_t reserved_seqs[MYSQL_MAX_BATCH];
-    size_t waiting_count, hook_count, reserved_count;
+    size_t reserved_count;
 } locked_jobs;
 
 /* Adds the job in `row` to those that will be cancelled, and reports its end in the journal. */
@@ -94,6 +99,7 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
         /* In place of a state, a reserved job has the key of its worker. */
         const bool is_reserved = rows->integer(rows, JOB_STATE) >= SQL_FIRST_WORKER;
 
+        /* A job that was not requested, or is returned twice, could overflow the arrays. */
         if (i >= call->count || call->jobs[i].result != JOBQ_ENOTFOUND)
             return jobq__mysql_missing_result_error();
         if ((!is_reserved && options->only_reserved) ||

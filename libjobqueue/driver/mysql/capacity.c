@@ -108,7 +108,7 @@ int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
  * It uses the lower bound if that is at least `needed`, and otherwise counts the queue. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota)
 {
-    enum { CAPACITY, REMAINING, DELTA_COUNT };
+    enum { CAPACITY, LOWER_BOUND, DELTA_COUNT };
     const mysql_arg *queue = ARGS(bytes_arg(quota->queue));
     jobq__sql_rows *row;
     int64_t capacity, size = 0;
@@ -120,9 +120,11 @@ int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quot
     capacity = row->integer(row, CAPACITY);
     quota->needs_compaction = row->integer(row, DELTA_COUNT) > SQL_MAX_SIZE_DELTAS;
     if (capacity > 0)
-        quota->remaining = row->integer(row, REMAINING);
+        quota->remaining = row->integer(row, LOWER_BOUND);
     if (quota->remaining >= needed)
         return 0;
+
+    /* The jobs may fit nevertheless, if others have left the queue since the last count. */
     rc = jobq__mysql_select_ints(store, SQL_QUEUE_SIZE, queue, &size, 1);
     quota->remaining = capacity - size;
     quota->needs_compaction |= quota->remaining >= MIN_COMPACTION_GAIN;

@@ -14,16 +14,17 @@
 /* The unused capacity of a queue during one push. */
 typedef struct {
     jobq_slice queue;
-    int64_t remaining;
+    int64_t remaining;     /* at least this many jobs still fit; INT64_MAX = no limit */
     int64_t added;         /* jobs added by this push */
     bool needs_compaction; /* the queue's size deltas should be compacted */
 } mysql_quota;
 
-/* These three read, fill and empty store->capacity_cache. */
+/* These three read, fill and empty the connection's cached list of the queues with a capacity. */
 bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);
 void jobq__mysql_clear_capacities(mysql_store *store);
-/* Sets quota->remaining. Counts the queue's jobs if the estimate is less than `needed`. */
+
+/* Sets quota->remaining from the estimate. If `needed` jobs may not fit, counts the queue. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
 /* Records quota->added as a size delta. Must run in the transaction that inserts the jobs. */
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
@@ -31,7 +32,8 @@ int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
-/* The quotas of one push, for those of its queues that have a capacity (quotas.c). */
+/* One push can have jobs for several queues, so it keeps a quota for each that has a capacity. It
+ * calls the functions below (quotas.c) in the order in which they are declared. */
 typedef struct {
     mysql_quota *list;
     size_t count;

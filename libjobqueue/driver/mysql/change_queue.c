@@ -64,22 +64,27 @@ static int move_job(mysql_store *store, const jobq_queue_change *change, const j
  * journal entries for the jobs that must now wait for one of the target's limits. */
 static int report_to_target(mysql_store *store, const jobq_queue_change *change)
 {
-    mysql_quota quota = {.queue = change->target};
-    jobq_slice ids[MYSQL_MAX_BATCH];
+    jobq_slice moved_ids[MYSQL_MAX_BATCH];
+    size_t moved_count = 0;
     int64_t capacity = 0;
     int rc;
 
     for (size_t i = 0; i < change->count; i++)
         if (change->results[i] == 0)
-            ids[quota.added++] = change->ids[i];
-    if (quota.added == 0 || change->dry_run)
+            moved_ids[moved_count++] = change->ids[i];
+    if (moved_count == 0 || change->dry_run)
         return 0;
 
     rc = jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(change->target)),
                                  &capacity, 1);
-    if (capacity > 0)
+    if (rc < 0)
+        return rc;
+    if (capacity > 0) {
+        const mysql_quota quota = {.queue = change->target, .added = (int64_t)moved_count};
+
         rc = jobq__mysql_add_size_delta(store, &quota);
-    return rc < 0 ? rc : jobq__mysql_journal_if_blocked(store, ids, (size_t)quota.added);
+    }
+    return rc < 0 ? rc : jobq__mysql_journal_if_blocked(store, moved_ids, moved_count);
 }
 
 static int move_jobs(mysql_store *store, void *context)

@@ -58,15 +58,17 @@ static bool is_on(const char *value)
 /* innodb_flush_log_at_trx_commit syncs every commit to disk if it is 1, or on MariaDB also 3. */
 static int check_durability(const server_settings *settings, jobq_diagnose_params *report)
 {
-    const bool survives_crash = strcmp(settings->flush_log, "2") == 0; /* written, but not synced */
+    const bool syncs =
+        strcmp(settings->flush_log, "1") == 0 || strcmp(settings->flush_log, "3") == 0;
+    const bool only_writes = strcmp(settings->flush_log, "2") == 0; /* to the system's cache */
 
-    if (strcmp(settings->flush_log, "1") != 0 && strcmp(settings->flush_log, "3") != 0)
-        return jobq__add_finding(report, survives_crash ? NOTE : PROBLEM, "durability",
+    if (!syncs)
+        return jobq__add_finding(report, only_writes ? NOTE : PROBLEM, "durability",
                                  "set innodb_flush_log_at_trx_commit=1",
                                  "innodb_flush_log_at_trx_commit is %s: a %s can lose the last "
                                  "second of pushes and make completed jobs run again",
                                  settings->flush_log,
-                                 survives_crash ? "power failure" : "server crash");
+                                 only_writes ? "power failure" : "server crash");
     if (is_on(settings->log_bin) && strcmp(settings->sync_binlog, "1") != 0)
         return jobq__add_finding(report, NOTE, "durability", "set sync_binlog=1",
                                  "sync_binlog is %s and binary logging is on: after a power "
@@ -124,21 +126,22 @@ static int check_settings(mysql_store *store, jobq_diagnose_params *report)
 
 /* ---- running the checks ---------------------------------------------------------------------- */
 
-/* Reports a schema of another version, or else missing stored procedures. The two checks return 1
- * if all is well, 0 if not, or an error. */
+/* Reports a schema of another version, or else missing stored procedures. Only a negative result is
+ * an error. */
 static int check_schema(mysql_store *store, jobq_diagnose_params *report)
 {
-    int rc = jobq__mysql_read_server_info(store);
+    const int rc = jobq__mysql_read_server_info(store);
+    const int is_current = rc ? rc : jobq__schema_diagnose(store->schema, "mysql", report);
+    int has_procedures;
 
-    rc = rc ? rc : jobq__schema_diagnose(store->schema, "mysql", report);
-    if (rc <= 0) {
+    if (is_current <= 0) {
         store->schema_is_cached = false; /* reread by the next operation */
-        return rc;
+        return is_current;
     }
     jobq__mysql_restart_deadline(store);
-    rc = jobq__mysql_has_procedures(store);
-    if (rc != 0)
-        return rc;
+    has_procedures = jobq__mysql_has_procedures(store);
+    if (has_procedures != 0)
+        return has_procedures;
     return jobq__add_finding(report, NOTE, "routines", PROCEDURES_ADVICE, PROCEDURES_MISSING);
 }
 

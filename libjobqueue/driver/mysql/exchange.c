@@ -56,7 +56,7 @@ static void reserve_more(mysql_store *store, const exchange_call *call, mysql_st
         more.want_bytes -= used_bytes;
     }
     more.settle_count = 0;
-    more.want -= store->reserved_count;
+    more.want -= store->reserved_count; /* what the fast path has just reserved */
 
     jobq__error_save(&saved);
     rc = jobq__mysql_begin(store);
@@ -93,9 +93,9 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
 /* ---- results for the worker ------------------------------------------------------------------ */
 
 /* Reserving skips the jobs that other transactions have locked, so an empty result does not prove
- * that the queues are empty. This sets exchange->ready_jobs_locked in that case, so that a worker
- * with stop_when_empty does not exit. It also sets store->contended, which keeps the next wait from
- * spinning on those jobs. */
+ * that the queues are empty. If nothing was reserved although jobs are ready, this sets
+ * exchange->ready_jobs_locked, so that a worker with stop_when_empty does not exit. It also sets
+ * store->contended, which keeps the next wait from spinning on locked ready or due jobs. */
 static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
                               const mysql_status *status)
 {
@@ -105,6 +105,7 @@ static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
     mysql_poll found = {.any_ready = status->any_ready};
     int rc = 0;
 
+    /* If the status query did not look for ready jobs, finding out takes another query. */
     if (reserved_nothing && exchange->want_ready_jobs_locked && !status->ready_checked)
         rc = jobq__mysql_poll_queues(store, exchange->queues, exchange->queue_count, &found);
     if (rc < 0)
@@ -139,6 +140,12 @@ static void report_status(jobq_exchange *exchange, const mysql_status *status)
 
 /* ---- the operation --------------------------------------------------------------------------- */
 
+static bool is_row_lock_error(int rc)
+{
+    return rc == JOBQ_EBUSY && (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
+                                jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
+}
+
 /* One try of the exchange. After an error such as a deadlock, jobq__mysql_run_operation calls this
  * again if store->should_retry is set. */
 static int run_exchange(mysql_store *store, void *context)
@@ -153,9 +160,7 @@ static int run_exchange(mysql_store *store, void *context)
         rc = run_fast_path_or_fall_back(store, call, &status);
     else
         rc = jobq__mysql_slow_exchange(store, call->exchange, &status, &call->one_by_one);
-    exchange->found_lock = rc == JOBQ_EBUSY && settles_without_lock_wait(exchange) &&
-                           (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
-                            jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
+    exchange->found_lock = is_row_lock_error(rc) && settles_without_lock_wait(exchange);
     if (rc == 0 && wants_jobs(exchange))
         rc = detect_locked_jobs(store, call, &status);
     if (rc == 0)

@@ -26,8 +26,8 @@ static bool needs_journal_entry(const jobq_settlement *settlement)
     return jobq__sql_token_uses_journal(settlement->token);
 }
 
-/* The statement can record a start and delete a completed job. It cannot retain the job (keep_ms)
- * or push the job for a `failed` callback (failure_hook). */
+/* The statement can record the start of a rate-limited job, and delete a completed job. It cannot
+ * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook). */
 static bool is_supported(const jobq_settlement *settlement)
 {
     const bool deletes_job = settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0;
@@ -57,8 +57,9 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
 
     if (!store->supports_compound || exchange->queue_count > MAX_QUEUES || expects_large_batch)
         return false;
-    if (exchange->settle_count > (can_settle_with_one_delete(exchange) ? (size_t)FAST_PATH_MAX_JOBS
-                                                                       : MAX_SEPARATE_SETTLEMENTS))
+    if (exchange->settle_count > FAST_PATH_MAX_JOBS)
+        return false;
+    if (exchange->settle_count > MAX_SEPARATE_SETTLEMENTS && !can_settle_with_one_delete(exchange))
         return false;
     for (size_t i = 0; i < exchange->settle_count; i++)
         if (!is_supported(&exchange->settle[i]))
@@ -88,9 +89,10 @@ static void fill_settlement_lists(const jobq_exchange *exchange, settlement_list
 }
 
 /* Executes the statement. Returns 1 with its first result set, 0 if there is none, or an error.
- * `queue_list` names the queues whose status the caller wants, as JSON. */
+ * `coordinator_list` is a JSON array of queues. For each, the statement also reports whether the
+ * coordinator, which applies limits and schedules, has work to do. */
 static int send_statement(mysql_store *store, const reservation *reserved, size_t max_jobs,
-                          const settlement_lists *lists, jobq_slice queue_list,
+                          const settlement_lists *lists, jobq_slice coordinator_list,
                           jobq__sql_rows **rows_out)
 {
     /* The statement returns each job with the index of its queue, which it takes from this list. */
@@ -108,7 +110,7 @@ static int send_statement(mysql_store *store, const reservation *reserved, size_
             bytes_list_arg(exchange->queues, queue_count), int_list_arg(queue_indexes, queue_count),
             int_arg((int64_t)max_jobs), int_arg(max_bytes), int_arg(reserved->nonce_base),
             /* The list of running jobs to store, and the status to return: */
-            bytes_arg(jobq__running_bytes(exchange)), bytes_arg(queue_list),
+            bytes_arg(jobq__running_bytes(exchange)), bytes_arg(coordinator_list),
             /* What to settle: */
             int_list_arg(lists->seqs, settle_count), int_list_arg(lists->nonces, settle_count),
             int_arg((int64_t)settle_count), int_arg(uses_one_delete),
@@ -174,14 +176,14 @@ static int run_statement(mysql_store *store, reservation *reserved, size_t max_j
 {
     settlement_lists lists = {0};
     jobq__sql_rows *rows = NULL;
-    jobq_slice queue_list;
+    jobq_slice coordinator_list;
     int has_rows; /* 1, 0 or an error */
-    int rc = jobq__mysql_format_coordinator_list(store, reserved->exchange, &queue_list);
+    int rc = jobq__mysql_format_coordinator_list(store, reserved->exchange, &coordinator_list);
 
     if (rc < 0)
         return rc;
     fill_settlement_lists(reserved->exchange, &lists);
-    has_rows = send_statement(store, reserved, max_jobs, &lists, queue_list, &rows);
+    has_rows = send_statement(store, reserved, max_jobs, &lists, coordinator_list, &rows);
 
     /* Result sets of jobs come first. They have more columns than the final one. */
     while (has_rows > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {

@@ -62,7 +62,8 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
     return false;
 }
 
-/* Keeps the jobs that this transaction has blocked from overtaking older jobs of their groups. */
+/* Keeps the jobs that this transaction has blocked from overtaking older jobs of their groups.
+ * Blocked jobs are ordered by time, so that could happen after the server's clock is set back. */
 static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
 {
     jobq_slice ids[MYSQL_MAX_BATCH];
@@ -122,14 +123,15 @@ static size_t merge_arrivals(pending_entry *pending, size_t count)
 static void set_entry_args(const pending_entry *pending, mysql_arg *args)
 {
     const jobq_journal_entry *entry = &pending->entry;
+    const jobq_slice arrival_group = is_arrival(entry) ? entry->group : jobq__slice("", 0);
+    const jobq_slice other_group = is_arrival(entry) ? jobq__slice(NULL, 0) : entry->group;
 
     memcpy(args,
-           ARGS(bytes_arg(pending->queue), int_arg(entry->kind),
-                bytes_arg(is_arrival(entry) ? entry->group : jobq__slice("", 0)),
-                bytes_arg(is_arrival(entry) ? jobq__slice(NULL, 0) : entry->group),
-                int_arg(entry->old_admission), int_arg(entry->new_admission), int_arg(entry->event),
-                int_arg(entry->reason), int_arg(entry->count), int_arg(entry->mark),
-                bytes_arg(entry->id), bytes_arg(entry->header), bytes_arg(entry->data)),
+           ARGS(bytes_arg(pending->queue), int_arg(entry->kind), bytes_arg(arrival_group),
+                bytes_arg(other_group), int_arg(entry->old_admission),
+                int_arg(entry->new_admission), int_arg(entry->event), int_arg(entry->reason),
+                int_arg(entry->count), int_arg(entry->mark), bytes_arg(entry->id),
+                bytes_arg(entry->header), bytes_arg(entry->data)),
            ENTRY_ARG_COUNT * sizeof(*args));
 }
 

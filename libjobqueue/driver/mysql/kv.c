@@ -25,10 +25,11 @@ enum { PART, NAME, VALUE, VALUE_SIZE, NOW, CLAIM, WAKE_AT, FLAGS };
 
 typedef struct {
     jobq_kv_read *request;
-    /* The keys whose values are still to be read: request->keys, and then the items of ranges whose
+    /* The keys whose values are fetched by name: request->keys, and then the items of ranges whose
      * values were too large to come with the range. */
-    jobq_kv **unread;
-    size_t unread_count;
+    jobq_kv **wanted;
+    size_t wanted_count;
+    size_t fetched_count;                   /* how many of them have been queried so far */
     size_t range_bytes[JOBQ_KV_MAX_RANGES]; /* the size of each range's items so far */
 } read_call;
 
@@ -72,7 +73,7 @@ static int read_range_item(const jobq__sql_rows *row, read_call *call, size_t in
         return jobq__error_nomem();
     call->range_bytes[index] += item->key.n + (size_t)row->integer(row, VALUE_SIZE);
     if (!item->value.p) /* too large to come with the range */
-        call->unread[call->unread_count++] = item;
+        call->wanted[call->wanted_count++] = item;
     return 0;
 }
 
@@ -100,20 +101,19 @@ static int select_keys(mysql_store *store, const jobq_kv_read *request, jobq_kv 
     return jobq__mysql_select_call(store, &query, rows_out);
 }
 
-/* Reads some of the unread keys, starting at *next, and advances that. The first query also reads
- * the status and the ranges. */
-static int read_next_keys(mysql_store *store, read_call *call, size_t *next, bool is_first)
+/* Runs one query for the next wanted keys. The first also reads the status and the ranges. */
+static int read_next_keys(mysql_store *store, read_call *call, bool is_first)
 {
     jobq_kv_read *request = call->request;
-    jobq_kv **keys = call->unread + *next;
-    const size_t left = call->unread_count - *next;
+    jobq_kv **keys = call->wanted + call->fetched_count;
+    const size_t left = call->wanted_count - call->fetched_count;
     const size_t count = left < MYSQL_KEYS_PER_QUERY ? left : MYSQL_KEYS_PER_QUERY;
     jobq__sql_rows *rows = NULL;
     int rc = select_keys(store, request, keys, count, is_first ? request->range_count : 0, &rows);
 
     if (rc < 0)
         return rc;
-    *next += count;
+    call->fetched_count += count;
     while (rc == 0 && !request->claim_refused && rows->next(rows)) {
         const int64_t part = rows->integer(rows, PART);
 
@@ -121,17 +121,18 @@ static int read_next_keys(mysql_store *store, read_call *call, size_t *next, boo
             read_status(rows, request);
         else if (part == SQL_PART_KEY)
             rc = read_value(rows, keys, count, request->out);
-        else if ((size_t)part < request->range_count) /* the cast excludes negative parts */
+        else if (part >= 0 && (size_t)part < request->range_count)
             rc = read_range_item(rows, call, (size_t)part);
     }
     return rc;
 }
 
-/* Resets the output, which a failed attempt may have written, and lists all keys as unread. */
+/* Resets the output, which a failed attempt may have written, and lists the requested keys as
+ * wanted. Each array has a spare element, to avoid an empty allocation. */
 static int prepare_output(mysql_store *store, read_call *call)
 {
     jobq_kv_read *request = call->request;
-    size_t max_unread = request->key_count + 1; /* + 1 avoids an empty allocation */
+    size_t max_wanted = request->key_count + 1;
 
     request->claim_refused = false;
     request->entry_count = request->arrival_count = 0;
@@ -143,14 +144,14 @@ static int prepare_output(mysql_store *store, read_call *call)
         range->items = jobq_batch_alloc(request->out, (range->limit + 1) * sizeof(*range->items));
         if (!range->items)
             return jobq__error_nomem();
-        max_unread += range->limit;
+        max_wanted += range->limit;
     }
-    call->unread = jobq_batch_alloc(&store->scratch, max_unread * sizeof(jobq_kv *));
-    if (!call->unread)
+    call->wanted = jobq_batch_alloc(&store->scratch, max_wanted * sizeof(jobq_kv *));
+    if (!call->wanted)
         return jobq__error_nomem();
     for (size_t i = 0; i < request->key_count; i++) {
         request->keys[i].value = jobq__slice(NULL, 0);
-        call->unread[call->unread_count++] = &request->keys[i];
+        call->wanted[call->wanted_count++] = &request->keys[i];
     }
     return 0;
 }
@@ -158,16 +159,15 @@ static int prepare_output(mysql_store *store, read_call *call)
 static int read_keys(mysql_store *store, jobq_kv_read *request)
 {
     read_call call = {.request = request};
-    size_t next = 0;
     int rc = prepare_output(store, &call);
 
-    rc = rc ? rc : read_next_keys(store, &call, &next, /* is_first */ true);
-    while (rc == 0 && !request->claim_refused && next < call.unread_count)
-        rc = read_next_keys(store, &call, &next, /* is_first */ false);
+    rc = rc ? rc : read_next_keys(store, &call, /* is_first */ true);
+    while (rc == 0 && !request->claim_refused && call.fetched_count < call.wanted_count)
+        rc = read_next_keys(store, &call, /* is_first */ false);
 
     /* A key of a range has no value if it was deleted between two of the queries. */
-    for (size_t i = request->key_count; i < call.unread_count && rc == 0; i++)
-        if (!call.unread[i]->value.p)
+    for (size_t i = request->key_count; i < call.wanted_count && rc == 0; i++)
+        if (!call.wanted[i]->value.p)
             rc = jobq__mysql_fail_and_retry_read(store);
     return rc;
 }

@@ -23,11 +23,15 @@ static int config_error(const char *problem)
 
 static int parse_tls_option(const char *value, bool *value_out)
 {
-    static const char *const values[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
+    static const struct {
+        const char *text;
+        bool is_on;
+    } spellings[] = {{"on", true},   {"true", true},   {"yes", true}, {"1", true},
+                     {"off", false}, {"false", false}, {"no", false}, {"0", false}};
 
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
-        if (strcasecmp(value, values[i]) == 0) {
-            *value_out = i % 2 == 1; /* false and true alternate in `values` */
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spellings); i++)
+        if (strcasecmp(value, spellings[i].text) == 0) {
+            *value_out = spellings[i].is_on;
             return 0;
         }
     return config_error("the option tls must be on or off");
@@ -52,6 +56,7 @@ int jobq__mysql_parse_options(mysql_store *store)
             rc = parse_tls_option(config->extra[i].value, &store->tls);
     if (rc == 0 && !store->tls && implies_tls(config))
         rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
+
     store->database = config->path.n ? config->path.p : "";
     if (store->database[0] == '/') /* mysql:///name?socket=... */
         store->database++;
@@ -60,6 +65,15 @@ int jobq__mysql_parse_options(mysql_store *store)
     if (rc == 0 && config->host.p && memchr(config->host.p, ',', config->host.n))
         rc = config_error("the DSN lists several hosts, but only one is supported");
     return rc;
+}
+
+/* For "localhost" without a port, the client library connects to its default Unix socket. */
+static bool uses_default_socket(const mysql_store *store)
+{
+    const jobq_driver_config *config = store->config;
+
+    return !store->socket && !config->port && config->host.p &&
+           strcmp(config->host.p, "localhost") == 0;
 }
 
 int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
@@ -78,9 +92,7 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &disabled);
     failed |= mysql_options(db, MYSQL_OPT_CONNECT_ATTR_RESET, NULL);
     failed |= mysql_options4(db, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "jobqueue");
-    /* For "localhost" without a port, let the client library use its default socket. */
-    if (store->socket || config->port || !config->host.p ||
-        strcmp(config->host.p, "localhost") != 0)
+    if (!uses_default_socket(store))
         failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);
     if (store->tls) {
         const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();

@@ -84,6 +84,21 @@ static bool is_integer(const MYSQL_FIELD *field)
            field->type != MYSQL_TYPE_DOUBLE;
 }
 
+/* Makes room for the columns of the current result. Returns false if out of memory. */
+static bool grow_columns(mysql_statement *statement)
+{
+    const unsigned int count = statement->column_count;
+
+    if (count <= statement->columns_allocated)
+        return true;
+    jobq__free(statement->columns);
+    jobq__free(statement->column_binds);
+    statement->columns = jobq__zalloc(count * sizeof(*statement->columns));
+    statement->column_binds = jobq__zalloc(count * sizeof(*statement->column_binds));
+    statement->columns_allocated = statement->columns && statement->column_binds ? count : 0;
+    return statement->columns_allocated > 0;
+}
+
 /* Integers are fetched with the row. Other columns are fetched on demand, once their length is
  * known. */
 int jobq__mysql_bind_columns(mysql_statement *statement)
@@ -95,16 +110,7 @@ int jobq__mysql_bind_columns(mysql_statement *statement)
     statement->column_count = mysql_stmt_field_count(statement->stmt);
     if (statement->column_count == 0)
         return 0;
-    if (statement->column_count > statement->columns_allocated) {
-        jobq__free(statement->columns);
-        jobq__free(statement->column_binds);
-        statement->columns = jobq__zalloc(statement->column_count * sizeof(*statement->columns));
-        statement->column_binds =
-            jobq__zalloc(statement->column_count * sizeof(*statement->column_binds));
-        statement->columns_allocated =
-            statement->columns && statement->column_binds ? statement->column_count : 0;
-    }
-    if (!fields || !statement->columns_allocated)
+    if (!grow_columns(statement) || !fields)
         return jobq__error_nomem();
     for (unsigned int i = 0; i < statement->column_count; i++)
         statement->column_binds[i] = (MYSQL_BIND){
@@ -112,8 +118,9 @@ int jobq__mysql_bind_columns(mysql_statement *statement)
             .buffer = is_integer(&fields[i]) ? &statement->columns[i].integer : NULL,
             .is_null = &statement->columns[i].is_null,
             .length = &statement->columns[i].length};
-    return mysql_stmt_bind_result(statement->stmt, statement->column_binds) ? jobq__error_nomem()
-                                                                            : 0;
+    if (mysql_stmt_bind_result(statement->stmt, statement->column_binds))
+        return jobq__error_nomem();
+    return 0;
 }
 
 /* ---- results --------------------------------------------------------------------------------- */

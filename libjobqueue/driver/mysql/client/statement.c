@@ -75,6 +75,7 @@ static int prepare(mysql_store *store, mysql_statement *statement, const mysql_c
     build_sql(store, statement, call, &sql, &placeholders);
     statement->placeholders = (void *)placeholders.p;
     statement->param_count = placeholders.n / sizeof(*statement->placeholders);
+    /* The spare element avoids an empty allocation. */
     statement->param_binds =
         jobq__zalloc((statement->param_count + 1) * sizeof(*statement->param_binds));
     statement->stmt = mysql_stmt_init(store->db);
@@ -134,25 +135,43 @@ static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *ca
 
 /* ---- execution ------------------------------------------------------------------------------- */
 
+static void bind_integer(MYSQL_BIND *bind, const int64_t *value)
+{
+    bind->buffer_type = MYSQL_TYPE_LONGLONG;
+    bind->buffer = (void *)value;
+}
+
+static void bind_bytes(MYSQL_BIND *bind, jobq_slice bytes)
+{
+    bind->buffer_type = bytes.p ? MYSQL_TYPE_BLOB : MYSQL_TYPE_NULL;
+    bind->buffer = (void *)bytes.p;
+    bind->buffer_length = bytes.n;
+    bind->length = &bind->buffer_length;
+}
+
 /* A list is padded by repeating its last element. An empty list is bound as NULL. */
+static void bind_list_element(MYSQL_BIND *bind, const mysql_arg *list, size_t index)
+{
+    if (list->count == 0) {
+        bind->buffer_type = MYSQL_TYPE_NULL;
+        return;
+    }
+    if (index >= list->count)
+        index = list->count - 1;
+    if (list->type == ARG_INT_LIST)
+        bind_integer(bind, (const int64_t *)list->data + index);
+    else
+        bind_bytes(bind, ((const jobq_slice *)list->data)[index]);
+}
+
 static void bind_arg(MYSQL_BIND *bind, const mysql_arg *arg, size_t list_index)
 {
-    const size_t i = list_index < arg->count ? list_index : arg->count - 1;
-    jobq_slice bytes = {arg->data, arg->count};
-
-    if (is_list(arg) && arg->count == 0) {
-        bind->buffer_type = MYSQL_TYPE_NULL;
-    } else if (arg->type == ARG_INT || arg->type == ARG_INT_LIST) {
-        bind->buffer_type = MYSQL_TYPE_LONGLONG;
-        bind->buffer = (void *)(is_list(arg) ? (const int64_t *)arg->data + i : &arg->integer);
-    } else {
-        if (is_list(arg))
-            bytes = ((const jobq_slice *)arg->data)[i];
-        bind->buffer_type = bytes.p ? MYSQL_TYPE_BLOB : MYSQL_TYPE_NULL;
-        bind->buffer = (void *)bytes.p;
-        bind->buffer_length = bytes.n;
-        bind->length = &bind->buffer_length;
-    }
+    if (is_list(arg))
+        bind_list_element(bind, arg, list_index);
+    else if (arg->type == ARG_INT)
+        bind_integer(bind, &arg->integer);
+    else
+        bind_bytes(bind, jobq__slice(arg->data, arg->count));
 }
 
 static int bind_args(mysql_statement *statement, const mysql_call *call)
@@ -237,10 +256,13 @@ static size_t count_fitting_rows(const mysql_store *store, const mysql_call *cal
 {
     int64_t bytes = 0;
 
-    for (size_t i = 0; i < count * call->row_size; i++) {
-        bytes += (int64_t)call->args[i].count + ARG_OVERHEAD_BYTES;
-        if (bytes > jobq__mysql_max_statement_bytes(store) && i >= call->row_size)
-            return i / call->row_size;
+    for (size_t row = 0; row < count; row++) {
+        const mysql_arg *args = call->args + row * call->row_size;
+
+        for (size_t i = 0; i < call->row_size; i++)
+            bytes += (int64_t)args[i].count + ARG_OVERHEAD_BYTES;
+        if (row > 0 && bytes > jobq__mysql_max_statement_bytes(store))
+            return row;
     }
     return count;
 }

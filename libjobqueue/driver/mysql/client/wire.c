@@ -3,6 +3,8 @@
  * Client library calls with a deadline. The driver uses the non-blocking _start and _cont functions
  * and polls the socket itself, so signals do not interrupt a call and TLS needs no special
  * handling. After a timeout the connection cannot be reused.
+ *
+ * Those functions return a `status`: the MYSQL_WAIT_* events that they need, or 0 when finished.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -69,11 +71,12 @@ bool jobq__mysql_is_connection_usable(const mysql_store *store)
  * library reports the error. */
 static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
 {
-    /* Layout: packet header, protocol, version string, session id, salt, filler, capabilities. */
-    enum { HEADER_BYTES = 4, PROTOCOL_10 = 10, BYTES_AFTER_VERSION = 1 + 4 + 8 + 1 };
+    /* The layout, in bytes: packet header (4), protocol (1), version string, its NUL (1),
+     * session id (4), salt (8), filler (1), capabilities (2). */
+    enum { PROTOCOL_AT = 4, VERSION_AT = 5, BYTES_AFTER_VERSION = 1 + 4 + 8 + 1, PROTOCOL_10 = 10 };
     struct pollfd fd = {.fd = mysql_get_socket(db), .events = POLLIN};
     unsigned char greeting[256] = {0};
-    size_t offset;
+    size_t capabilities_at;
     uint16_t capabilities;
     ssize_t n;
 
@@ -81,11 +84,12 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
     if (poll(&fd, 1, 0) != 1 || fd.revents != POLLIN)
         return false; /* recv() would clear the socket's pending error */
     n = recv(fd.fd, greeting, sizeof(greeting) - 1, MSG_PEEK | MSG_DONTWAIT);
-    offset =
-        HEADER_BYTES + 1 + strlen((const char *)greeting + HEADER_BYTES + 1) + BYTES_AFTER_VERSION;
-    if (n < (ssize_t)(offset + sizeof(capabilities)) || greeting[HEADER_BYTES] != PROTOCOL_10)
+    capabilities_at =
+        VERSION_AT + strlen((const char *)greeting + VERSION_AT) + BYTES_AFTER_VERSION;
+    if (n < (ssize_t)(capabilities_at + sizeof(capabilities)) ||
+        greeting[PROTOCOL_AT] != PROTOCOL_10)
         return false;
-    capabilities = (uint16_t)(greeting[offset] | greeting[offset + 1] << 8);
+    capabilities = (uint16_t)(greeting[capabilities_at] | greeting[capabilities_at + 1] << 8);
     return !(capabilities & CLIENT_SSL);
 }
 
@@ -105,14 +109,16 @@ int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, un
         /* server_version is NULL until the library has read the greeting. */
         if (store->tls && !db->server_version && greeting_lacks_tls(store, db)) {
             lacks_tls = true;
-            shutdown(mysql_get_socket(db), SHUT_RDWR);
+            shutdown(mysql_get_socket(db), SHUT_RDWR); /* makes the handshake fail */
         }
         status = mysql_real_connect_cont(&connected, db, wait_for_socket(store, db, status));
     }
     /* libmariadb would let programs that the application starts inherit the socket. */
     if (connected)
         fcntl(mysql_get_socket(db), F_SETFD, FD_CLOEXEC);
-    if (store->tls && (connected ? !mysql_get_ssl_cipher(db) : lacks_tls))
+    if (connected && store->tls)
+        lacks_tls = !mysql_get_ssl_cipher(db);
+    if (lacks_tls)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
             "mysql: the DSN requires TLS, but the server does not support it");
