@@ -64,10 +64,11 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
 {
     int rc = jobq__reply_check_clock(driver, read->now_ms);
 
-    if (rc == 0 && !read->claim_refused &&
-        (read->entry_count > read->max_entries || read->arrival_count > read->max_arrivals))
-        rc = reply_error(driver, "it has more journal entries than were requested");
-    for (size_t i = 0; i < read->range_count && !read->claim_refused && rc == 0; i++)
+    if (rc != 0 || read->claim_refused)
+        return rc;
+    if (read->entry_count > read->max_entries || read->arrival_count > read->max_arrivals)
+        return reply_error(driver, "it has more journal entries than were requested");
+    for (size_t i = 0; i < read->range_count && rc == 0; i++)
         rc = check_range(driver, &read->ranges[i]);
     return rc;
 }
@@ -209,7 +210,7 @@ int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallb
         sanitize_job_numbers(job);
         if (job->state >= JOBQ_STATES)
             job->state = fallback_state;
-        truncate_bytes(&job->group, JOBQ_LANE_MAX);
+        truncate_bytes(&job->group, JOBQ_LANE_MAX); /* `group` holds the name of its lane */
         if (!sanitize_name(batch, &job->id, ID_MAX_BYTES) ||
             !sanitize_name(batch, &job->queue, QUEUE_MAX_BYTES) ||
             !sanitize_name(batch, &job->name, NAME_MAX_BYTES) ||
@@ -298,8 +299,10 @@ void jobq__reply_sanitize_counts(jobq_counts *counts)
     jobq__reply_sanitize_time(&counts->oldest_ready_at_ms);
 }
 
-/* Sanitizes the entries that hold the dashboard's metrics. A sum may reach 2^52, which is low
- * enough to add up the 1440 per-minute entries of a day without overflow. */
+/* Low enough to add up the 1440 per-minute entries of a day without overflow. */
+#define MAX_ACTIVITY_SUM (INT64_C(1) << 52)
+
+/* Sanitizes the entries that hold the dashboard's metrics. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range)
 {
     for (jobq_activity *entry = range->entries; entry; entry = entry->next) {
@@ -307,7 +310,7 @@ void jobq__reply_sanitize_activity(jobq_activity_range *range)
         clamp(&entry->weight, 1, INT32_MAX);
         clamp(&entry->peak, 0, JOBQ__REPLY_NUMBER_LIMIT);
         for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
-            clamp(&entry->sums[i], 0, JOBQ__REPLY_NUMBER_LIMIT * 16);
+            clamp(&entry->sums[i], 0, MAX_ACTIVITY_SUM);
     }
 }
 

@@ -20,29 +20,33 @@ enum { JOBS_PER_STEP = 1000 };
 typedef struct {
     jobq_slice queue;
     bool needs_promote_or_purge; /* a job's delay or retention has ended */
-    rds_names expired;           /* workers whose lease has expired */
+    rds_names expired_workers;
 } queue_work;
 
 /* What survey_queues() has learned about a list of queues. The arrays are in the store's arena. */
 typedef struct {
     jobq_maintenance *params;
-    queue_work *queues; /* only the queues that have work now */
-    size_t count;
-    int64_t *next_ms; /* for every queue of the list: when it next has work, 0 = never */
-    size_t next_count;
+    bool clock_read; /* params->now_ms has been set from a reply */
+
+    /* The queues that have work now: */
+    queue_work *due;
+    size_t due_count;
+
+    /* Future work: */
+    int64_t *next_ms;        /* for every queue of the list: when it next has work, 0 = never */
+    size_t queues_read;      /* how much of next_ms is filled */
     int64_t next_work_in_ms; /* time until any of the queues has work; -1 = never */
-    bool clock_read;         /* params->now_ms has been set from a reply */
 } work_survey;
 
-/* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. No job is
- * rescued just after an outage, when its worker may not have reconnected yet: `allow_rescue` is
- * false after this worker's own outage, and `started_at_ms` tells the script when Redis started. */
+/* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. */
 static void add_survey_script(const rds_visit *visit)
 {
     const work_survey *survey = visit->context;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, /* argc */ 3);
     jobq__redis_add_int(&visit->store->conn, (int64_t)visit->count);
+    /* No job is rescued just after an outage, when its worker may not have reconnected yet. These
+     * two arguments cover an outage that this worker has seen, and a restart of Redis. */
     jobq__redis_add_int(&visit->store->conn, survey->params->allow_rescue);
     jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
 }
@@ -80,14 +84,14 @@ static int read_survey(const rds_visit *visit, const rds_reply *reply)
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
         rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
         const rds_reply *expired = fields[EXPIRED_WORKERS];
-        queue_work *work = &survey->queues[survey->count];
+        queue_work *work = &survey->due[survey->due_count];
 
         work->needs_promote_or_purge = fields[NEEDS_PROMOTE_OR_PURGE]->integer != 0;
         work->queue = visit->queues[i];
-        survey->next_ms[survey->next_count++] = fields[NEXT_WORK_AT]->integer;
-        rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
+        survey->next_ms[survey->queues_read++] = fields[NEXT_WORK_AT]->integer;
+        rc = jobq__redis_copy_names(visit->store, expired, &work->expired_workers);
         if (work->needs_promote_or_purge || expired->count > 0)
-            survey->count++;
+            survey->due_count++;
     }
     return rc;
 }
@@ -99,12 +103,12 @@ static int survey_queues(rds_store *store, const rds_names *queues, work_survey 
                                         .multi_queue = true,
                                         .idempotency = RDS_IDEMPOTENT};
 
-    survey->count = survey->next_count = 0;
+    survey->due_count = survey->queues_read = 0;
     survey->next_work_in_ms = -1;
     survey->clock_read = false;
-    survey->queues = RDS_NEW_ARRAY(store, queue_work, queues->count);
+    survey->due = RDS_NEW_ARRAY(store, queue_work, queues->count);
     survey->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
-    if (!survey->queues || !survey->next_ms)
+    if (!survey->due || !survey->next_ms)
         return jobq__error_nomem();
     return jobq__redis_visit_queues(store, &visitor, queues, survey);
 }
@@ -116,36 +120,38 @@ static size_t step_limit(const jobq_maintenance *params)
     return remaining < JOBS_PER_STEP ? remaining : JOBS_PER_STEP;
 }
 
-/* Sends the pipelined script, and sets *done to the number of jobs that it handled. Fewer jobs than
- * requested mean that none are left. */
-static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
+/* Sends the pipelined script, which was asked to handle up to step_limit() jobs. Sets *finished if
+ * it found fewer. */
+static int run_step(rds_store *store, jobq_maintenance *params, bool *finished)
 {
+    size_t handled;
     rds_reply *reply;
     int rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
 
     if (rc < 0)
         return rc;
-    *done = reply->integer > 0 ? (size_t)reply->integer : 0;
-    params->handled += *done;
+    handled = reply->integer > 0 ? (size_t)reply->integer : 0;
+    *finished = handled < step_limit(params);
+    params->handled += handled;
     return 0;
 }
 
 static int promote_and_purge(rds_store *store, jobq_maintenance *params, jobq_slice queue)
 {
-    size_t done = 0, requested = 0;
+    bool finished = false;
     int rc = 0;
 
-    while (rc == 0 && done >= requested && params->handled < params->limit) {
-        requested = step_limit(params);
+    while (rc == 0 && !finished && params->handled < params->limit) {
         jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, /* argc */ 1);
-        jobq__redis_add_int(&store->conn, (int64_t)requested);
-        rc = run_step(store, params, &done);
+        jobq__redis_add_int(&store->conn, (int64_t)step_limit(params));
+        rc = run_step(store, params, &finished);
     }
     return rc;
 }
 
 /* Adds the history entry that a job gets if its rescue counts as a crash, or an empty argument if
- * no entry is wanted. The entry is already encoded, except for the worker's id in its middle. */
+ * no entry is wanted. The caller has encoded all but its middle: the worker's id, after a length
+ * byte. */
 static void add_crash_history(rds_store *store, const jobq_maintenance *params, jobq_slice worker)
 {
     jobq__buf *out = jobq__redis_scratch(store);
@@ -165,18 +171,17 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *params, 
 static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
                        jobq_slice worker)
 {
-    size_t done = 0, requested = 0;
+    bool finished = false;
     int rc = 0;
 
-    while (rc == 0 && done >= requested && params->handled < params->limit) {
-        requested = step_limit(params);
+    while (rc == 0 && !finished && params->handled < params->limit) {
         jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, /* argc */ 5);
         jobq__redis_add_slice(&store->conn, worker);
-        jobq__redis_add_int(&store->conn, (int64_t)requested);
+        jobq__redis_add_int(&store->conn, (int64_t)step_limit(params));
         jobq__redis_add_int(&store->conn, params->stalls_per_crash);
         jobq__redis_add_int(&store->conn, store->started_at_ms);
         add_crash_history(store, params, worker);
-        rc = run_step(store, params, &done);
+        rc = run_step(store, params, &finished);
     }
     return rc;
 }
@@ -185,13 +190,13 @@ static int run_found_work(rds_store *store, jobq_maintenance *params, const work
 {
     int rc = 0;
 
-    for (size_t i = 0; i < survey->count && rc == 0; i++)
-        if (survey->queues[i].needs_promote_or_purge)
-            rc = promote_and_purge(store, params, survey->queues[i].queue);
-    for (size_t i = 0; i < survey->count && rc == 0; i++)
-        for (size_t k = 0; k < survey->queues[i].expired.count && rc == 0; k++)
-            rc = rescue_jobs(store, params, survey->queues[i].queue,
-                             survey->queues[i].expired.names[k]);
+    for (size_t i = 0; i < survey->due_count && rc == 0; i++)
+        if (survey->due[i].needs_promote_or_purge)
+            rc = promote_and_purge(store, params, survey->due[i].queue);
+    for (size_t i = 0; i < survey->due_count && rc == 0; i++)
+        for (size_t k = 0; k < survey->due[i].expired_workers.count && rc == 0; k++)
+            rc = rescue_jobs(store, params, survey->due[i].queue,
+                             survey->due[i].expired_workers.names[k]);
     return rc;
 }
 
@@ -201,7 +206,7 @@ int jobq__redis_run_due_work(rds_store *store, const rds_names *queues, jobq_mai
     work_survey survey = {.params = params};
     int rc = survey_queues(store, queues, &survey);
 
-    if (rc == 0 && survey.count > 0) {
+    if (rc == 0 && survey.due_count > 0) {
         rc = run_found_work(store, params, &survey);
         rc = rc ? rc : survey_queues(store, queues, &survey);
     }

@@ -34,6 +34,7 @@ static int init_fetch(rds_fetch *fetch)
     jobq_exchange *exchange = fetch->exchange;
 
     fetch->queues_hash = hash_queues(exchange);
+    /* The first round trip reads all queues, but on a Cluster a script can read only one. */
     fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
     fetch->exhausted = true; /* until a reply shows that ready jobs remain */
     if (exchange->out) {     /* a failure restores the caller's list of jobs to this state */
@@ -41,10 +42,14 @@ static int init_fetch(rds_fetch *fetch)
         fetch->last_before = exchange->out->last;
         fetch->count_before = exchange->out->count;
     }
+
+    /* Each fetch chooses the stream for the next direct read. If that choice was made for the same
+     * queues, they are remembered already. */
     if (store->direct.is_chosen && store->direct.queues_hash == fetch->queues_hash)
-        return 0; /* the same queues as the last time */
-    return exchange->want ? jobq__redis_track_queues(store, exchange->queues, exchange->queue_count)
-                          : 0;
+        return 0;
+    if (exchange->want == 0)
+        return 0;
+    return jobq__redis_track_queues(store, exchange->queues, exchange->queue_count);
 }
 
 /* Pipelines steps 3 to 5, and returns whether step 5 is among them. If there are no queues, TIME
@@ -92,7 +97,7 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
 {
     jobq_exchange *exchange = fetch->exchange;
     bool read_directly;
-    size_t running_scripts, commands;
+    size_t running_scripts, read_commands, idle_scripts, commands;
     rds_reply **replies, **running_replies, **read_replies;
     struct jobq_error cause;
     int rc;
@@ -101,8 +106,9 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
         jobq__redis_add_set_running(fetch->store, exchange, &exchange->running_stored);
     fetch->streams_in_use = RDS_NEW_ARRAY(fetch->store, jobq_slice, exchange->queue_count);
     read_directly = add_reads(fetch);
-    commands = settle_scripts + running_scripts + (read_directly ? 3 : 2); /* steps 1 to 5 */
-    commands += jobq__redis_end_idle(fetch->store);
+    read_commands = read_directly ? 3 : 2; /* steps 3 to 5, or only 3 and 4 */
+    idle_scripts = jobq__redis_end_idle(fetch->store);
+    commands = settle_scripts + running_scripts + read_commands + idle_scripts;
     replies = RDS_NEW_ARRAY(fetch->store, rds_reply *, commands);
     if (!replies || !fetch->streams_in_use)
         return jobq__error_nomem();
@@ -151,13 +157,14 @@ static int sync_lease(rds_fetch *fetch)
     const jobq_exchange *exchange = fetch->exchange;
     rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
     const rds_names *queues = &store->local.queues;
+    int64_t remaining_ms;
     int rc;
 
     if (!worker)
         return jobq__error_nomem();
     if (!fetch->lease_started && !fetch->joined_queue &&
         worker->stored_queue_count == queues->count)
-        return 0;
+        return 0; /* the lease is unchanged, and the server's list is complete */
 
     if (fetch->lease_started) {
         const bool replaces_expired_lease = worker->until_ms > 0;
@@ -167,11 +174,13 @@ static int sync_lease(rds_fetch *fetch)
         worker->lease_ms = exchange->lease_ms;
         worker->until_ms = fetch->now_ms + exchange->lease_ms;
     }
+
+    /* Store the list, and have maintenance check these queues when the lease would expire. */
+    remaining_ms = worker->until_ms - fetch->now_ms;
     jobq__redis_track_worker(store, exchange->worker,
-                             worker->until_ms > fetch->now_ms ? worker->until_ms - fetch->now_ms
-                                                              : exchange->lease_ms);
+                             remaining_ms > 0 ? remaining_ms : exchange->lease_ms);
     rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
-    worker->stored_queue_count = rc == 0 ? queues->count : 0;
+    worker->stored_queue_count = rc == 0 ? queues->count : 0; /* 0: store the list again */
     return rc;
 }
 
@@ -181,11 +190,12 @@ static int sync_lease(rds_fetch *fetch)
 static int64_t next_due(const rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
+    int64_t due_ms;
 
     if (fetch->exchange->queue_count > 0)
         store->next_due_ms = fetch->due_ms;
-    return jobq__earliest(jobq__earliest(fetch->due_ms, store->next_due_ms),
-                          store->maintenance_overdue ? fetch->now_ms : 0);
+    due_ms = jobq__earliest(fetch->due_ms, store->next_due_ms);
+    return store->maintenance_overdue ? jobq__earliest(due_ms, fetch->now_ms) : due_ms;
 }
 
 int jobq__redis_exchange(void *handle, jobq_exchange *exchange)

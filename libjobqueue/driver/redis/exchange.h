@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * What exchange.c needs from the other files of the driver. An "exchange" is a worker's main
- * store call: it settles finished jobs (records their outcomes) and reserves new ones.
+ * store call: it settles finished jobs (records their outcomes) and reserves new ones. That second
+ * half is the "fetch", which can take several commands and round trips.
  *
  * Ready jobs are in Redis streams, several per queue because of priorities. The script reserve.lua
  * can read all of them in the right order, but passing jobs through Lua is slow. It therefore
@@ -16,53 +17,45 @@
 
 #include "driver/redis/redis.h"
 
-/* The progress of reserving jobs in one exchange. */
+/* The progress of one fetch. */
 typedef struct {
+    /* -- The request. exchange.c sets these at the start, and they do not change. -- */
     rds_store *store;
-    jobq_exchange *exchange; /* the request; its list `out` receives the jobs */
+    jobq_exchange *exchange; /* says how many jobs are wanted; its list `out` receives them */
     uint32_t queues_hash; /* detects that exchange->queues differs from that of the last exchange */
-
-    /* The state of exchange->out before this call, which a failure restores. */
+    /* The original state of exchange->out, which a failure restores. */
     jobq_record *first_before, *last_before;
     size_t count_before;
 
-    size_t count;         /* jobs reserved so far */
+    /* -- The result so far. reserve.c updates these from each reply. -- */
+    size_t count;         /* jobs added to exchange->out */
     size_t rescued_count; /* those among them that were recovered from a dead worker */
     size_t bytes;         /* total size of their bodies */
+    int64_t now_ms;       /* the clock of the first server that replied */
+    int64_t due_ms;       /* when maintenance is next due, such as for a delayed job; 0 = unknown */
+    bool exhausted;       /* no ready jobs remain */
+    /* The worker's lease, the time for which it may keep its jobs, is stored in each queue. */
+    bool lease_started; /* it was created, or restarted after it had expired */
+    bool joined_queue;  /* it now covers a further queue */
 
-    /* For each queue, a string from reserve.lua that names the queue's streams: "05" means the
-     * streams 0 and 5. It shows whether any stream remains to be read after the direct read. */
-    jobq_slice *streams_in_use;
-
-    /* The jobs of the direct read that must be given back. */
-    size_t surplus_count;
-    rds_token *surplus;
-
-    /* Where the last job came from. After a full batch, the next direct read uses that stream. */
-    uint8_t last_stream;
-    size_t last_queue; /* an index into exchange->queues */
-
-    /* The part of exchange->queues that this round trip reads. That is all of them, except on Redis
-     * Cluster, where a script can access only one queue. */
+    /* -- Valid only for the current round trip. -- */
+    /* The part of exchange->queues that is read. That is all of them, except on Redis Cluster,
+     * where a script can access only one queue. */
     size_t range_start, range_end;
+    rds_token *surplus; /* the jobs of the direct read that must be given back */
+    size_t surplus_count;
+    bool has_direct_lease; /* the lease covers the direct read's queue; if not, all are surplus */
 
-    int64_t now_ms; /* the clock of the first server that replied */
-    /* When, by that clock, maintenance is next due, such as for a delayed job; 0 = unknown. */
-    int64_t due_ms;
-
-    /* What reserve.lua has reported about the worker's lease, the time for which it may keep its
-     * jobs. A lease is stored in each queue, and its expiry is how a dead worker is detected. */
-    bool has_direct_lease; /* it covers the direct read's queue; if not, those jobs are surplus */
-    bool lease_started;    /* it was created, or restarted after it had expired */
-    bool joined_queue;     /* it now covers a further queue */
-
-    bool exhausted; /* no ready jobs remain */
+    /* -- What reserve.c has learned about the streams, for fetch.c to plan the next read. -- */
+    jobq_slice *streams_in_use; /* for each queue; "05" means that it has the streams 0 and 5 */
+    size_t last_queue;   /* where the last job came from, as an index into exchange->queues */
+    uint8_t last_stream; /* the stream of that job */
     /* The next exchange must not use a direct read, because a queue has large or requeued jobs.
      * XREADGROUP could neither limit the bytes nor deliver the requeued jobs first. */
     bool script_only;
 } rds_fetch;
 
-/* ---- settle.c: recording outcomes, in the order of the calls --------------------------------- */
+/* ---- routes.c, settle.c: recording outcomes, in the order of the calls ----------------------- */
 
 /* What is remembered about the scripts until their replies are read. */
 typedef struct rds_settle_batch rds_settle_batch;
@@ -71,7 +64,7 @@ typedef struct rds_settle_batch rds_settle_batch;
  * stores the routes that the outcomes need, such as for a job that fails for good. It makes a round
  * trip of its own. */
 int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange);
-/* Pipelines one script per queue, and sets *scripts_out to their number. */
+/* Pipelines settle.lua for each queue, and sets *scripts_out to the number of scripts. */
 int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
                                    rds_settle_batch **batch_out, size_t *scripts_out);
 /* Sets the result JOBQ_ELEASE for each job that the worker no longer held. */
@@ -83,16 +76,18 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
 bool jobq__redis_add_fetch(const rds_fetch *fetch);
 /* Reads the replies to those commands, and makes any further round trips that are needed. */
 int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly);
-/* Whether any stream is read after the given stream of the given queue. */
+
+/* A stream is "lower" than another if it is in a later queue, or less urgent within the same queue.
+ * This tells whether the first `queue_count` queues have one that is lower than the given one. */
 bool jobq__redis_has_lower_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                   size_t queue, int stream);
-/* Finds the stream that is read last. Returns false if there is none. */
+/* Returns false if the queues have no streams. */
 bool jobq__redis_find_lowest_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                     size_t *queue_out, uint8_t *stream_out);
 
 /* ---- running_list.c, lease.c: what is needed to recover a dead worker's jobs ----------------- */
 
-/* Pipelines one script per queue to store which jobs are running, and returns the number of
+/* Pipelines set_running.lua for each queue, to store which jobs are running. Returns the number of
  * scripts. *covers_all_out is false if no job is running, or if the queue of one is unknown. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
                                    bool *covers_all_out);

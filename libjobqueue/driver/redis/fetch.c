@@ -56,7 +56,7 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     rds_conn *conn = &store->conn;
     const jobq_exchange *exchange = fetch->exchange;
     const size_t range_size = fetch->range_end - fetch->range_start;
-    /* Jobs that were rescued from a dead worker have a limit of their own. */
+    /* A job that was rescued from a dead worker may kill this one too, so few are taken at once. */
     const size_t want_rescued = exchange->want_rescued - fetch->rescued_count;
     /* The queue of the direct read, as an index into the script's KEYS, which start at 1.
      * 0 means that there is no direct read. */
@@ -72,7 +72,7 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     jobq__redis_add_int(conn, (int64_t)remaining_bytes(fetch));
     jobq__redis_add_int(conn, direct_key_index);
     jobq__redis_add_int(conn, store->direct.stream);
-    jobq__redis_add_int(conn, store->started_at_ms); /* when Redis started */
+    jobq__redis_add_int(conn, store->started_at_ms); /* no lease expires just after Redis starts */
     jobq__redis_add_int(conn, wants_status);
 }
 
@@ -151,7 +151,7 @@ static int copy_streams_in_use(rds_fetch *fetch)
     return rc;
 }
 
-static int reserve_from_lower_streams(rds_fetch *fetch)
+static int reserve_from_unread_streams(rds_fetch *fetch)
 {
     rds_reply *reply;
     int rc = copy_streams_in_use(fetch);
@@ -163,27 +163,39 @@ static int reserve_from_lower_streams(rds_fetch *fetch)
     return rc ? rc : jobq__redis_read_reserved(fetch, reply);
 }
 
+/* Whether the queues up to range_end have a stream that comes after that of the direct read.
+ * reserve.lua has left such streams unread. */
+static bool has_unread_streams(const rds_fetch *fetch)
+{
+    const rds_direct_stream *direct = &fetch->store->direct;
+
+    return jobq__redis_has_lower_stream(fetch->streams_in_use, fetch->range_end, direct->queue,
+                                        direct->stream);
+}
+
+static int give_back_surplus(rds_fetch *fetch)
+{
+    const int copy_rc = copy_streams_in_use(fetch);
+
+    fetch->exhausted = false;                   /* these jobs will be ready */
+    if (jobq__redis_requeue_surplus(fetch) < 0) /* needed even if the copy has failed */
+        return jobq__error_code();
+    return copy_rc;
+}
+
 /* Reads the replies of reserve.lua and the direct read, and then gives back the jobs that are too
  * many, or reserves those that are missing. */
 static int finish_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
-    const rds_direct_stream *direct = &fetch->store->direct;
     int rc = jobq__redis_read_reserved(fetch, replies[0]);
 
     if (rc == 0 && read_directly)
         rc = jobq__redis_read_direct(fetch, replies[1]);
-    if (rc < 0)
-        return rc;
-    if (fetch->surplus_count) {
-        fetch->exhausted = false; /* the jobs that are given back will be ready */
-        rc = copy_streams_in_use(fetch);
-    }
-    if (jobq__redis_requeue_surplus(fetch) < 0)
-        return jobq__error_code();
+    if (rc == 0 && fetch->surplus_count > 0)
+        rc = give_back_surplus(fetch);
     if (rc == 0 && read_directly && !jobq__redis_has_enough_jobs(fetch) &&
-        jobq__redis_has_lower_stream(fetch->streams_in_use, fetch->range_end, direct->queue,
-                                     direct->stream))
-        rc = reserve_from_lower_streams(fetch);
+        has_unread_streams(fetch))
+        rc = reserve_from_unread_streams(fetch);
     return rc;
 }
 

@@ -65,7 +65,7 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Appends the string `job` for a push. split_job reads the same layout. */
+/* Encodes a pushed job. split_job reads the same layout. */
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
     /* Most flags say which optional parts the job has. The others are:
@@ -97,8 +97,9 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__buf_add(out, item->body.p, item->body.n);
 }
 
-/* Appends the string `metadata` for a job that is copied from another store (restore.c). For other
- * jobs, the Lua scripts write it. `fields` must have the same order as in read_metadata. */
+/* Encodes the metadata of a job that is copied from another store (restore.c). For other
+ * jobs, the Lua scripts write it. `fields` must have the same order as in read_metadata. The
+ * sequence, which orders jobs with equal due times, is assigned anew by the receiving queue. */
 void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;
@@ -222,7 +223,7 @@ static bool read_pushed_fields(const rds_stored_job *stored, bool omits_payload,
  *
  * Redis counts deliveries per stream entry, and a retried job gets a new entry. The total is thus
  * the count in the metadata, for the earlier entries, plus Redis's count. The same applies to the
- * fence (a delivery number that is never reset). */
+ * fence, a second count of deliveries that is never reset and serves as a fencing token. */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t *const fields[] = {&record->counters.deliveries,     &record->fence,
@@ -255,7 +256,8 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->deliveries);
 }
 
-/* Decodes a job into `record`, and sets *flags_out to the flags for its lease token. */
+/* Decodes a job into `record`, and sets *flags_out to the flags for its lease token (token.h).
+ * The worker returns that token with the outcome, and the flags then say what must be deleted. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out)
 {
@@ -264,6 +266,8 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_
     if (!read_pushed_fields(stored, omits_payload, out, record, &flags))
         return jobq__error_nomem();
 
+    /* The metadata knows only of attachments that are older than the stream entry. The script has
+     * looked for newer ones. */
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
     if (stored->meta.n == RDS_META_SIZE)

@@ -56,14 +56,24 @@ typedef struct {
     jobq_slice cursor, id, queue, history;
     jobq_slice worker; /* empty unless the job is reserved */
     int64_t lease_expires_at;
-    /* For a dead job, its time of death. For a job that is blocked by a limit, whether it is ahead
-     * of the others that wait. */
-    int64_t state_value;
-    jobq_slice error, result; /* optional strings */
-    /* An optional string, which is present if the job has attachments (stored steps or signals). It
-     * is the key of the attachment that the job waits for, or empty. */
+    /* These are in the form that read_optional_string() decodes. */
+    jobq_slice compressed_error, result;
+    /* Describes the job's attachments, which are its stored steps and signals:
+     *
+     *   ""      it has none
+     *   "="     it has some
+     *   "=KEY"  it has some, and waits for the one with this key */
     jobq_slice awaited;
 } job_info;
+
+/* One number of the description has a meaning that depends on the job's state. */
+static void set_state_value(jobq_record *record, int64_t value)
+{
+    if (record->state == JOBQ_DEAD)
+        record->died_at_ms = value;
+    else if (record->state == JOBQ_BLOCKED)
+        record->goes_first = value != 0; /* it is ahead of the others that wait for its limit */
+}
 
 /* Splits a job's description. Plain numbers go directly into `record`, and the rest is returned. */
 static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
@@ -82,10 +92,10 @@ static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
     info.lease_expires_at = jobq__redis_next_int(&iter);
     info.stored.meta = jobq__redis_next_string(&iter);
     record->reason = (uint8_t)jobq__redis_next_int(&iter);
-    info.state_value = jobq__redis_next_int(&iter);
+    set_state_value(record, jobq__redis_next_int(&iter));
     info.stored.job = jobq__redis_next_string(&iter);
     info.stored.rescue_counters = jobq__redis_next_string(&iter);
-    info.error = jobq__redis_next_string(&iter);
+    info.compressed_error = jobq__redis_next_string(&iter);
     info.history = jobq__redis_next_string(&iter);
     info.stored.cancel_request = jobq__redis_next_string(&iter);
     record->keep_until_ms = jobq__redis_next_int(&iter);
@@ -111,8 +121,6 @@ int jobq__redis_read_job_info(const rds_reply *reply, bool keys_only, jobq_batch
 
     info = parse_job_info(reply, record);
     *cursor = info.cursor;
-    record->goes_first = record->state == JOBQ_BLOCKED && info.state_value;
-    record->died_at_ms = record->state == JOBQ_DEAD ? info.state_value : 0;
     record->id = jobq_batch_copy(out, info.id.p, info.id.n);
     record->queue = jobq_batch_copy(out, info.queue.p, info.queue.n);
     if (!record->id.p || !record->queue.p)
@@ -127,6 +135,6 @@ int jobq__redis_read_job_info(const rds_reply *reply, bool keys_only, jobq_batch
     if (rc == 0 && info.awaited.n > strlen("="))
         rc = read_optional_string(info.awaited, out, &record->awaited);
     rc = rc ? rc : read_optional_string(info.result, out, &record->stored_result);
-    rc = rc ? rc : read_optional_string(info.error, out, &compressed_error);
+    rc = rc ? rc : read_optional_string(info.compressed_error, out, &compressed_error);
     return rc ? rc : read_details(compressed_error, info.history, out, record);
 }

@@ -68,6 +68,7 @@ jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char 
  * priority, and :p10 to :p19 those that have waited for a concurrency or rate limit. */
 void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream)
 {
+    /* Every fetch may need this key, so the number is formatted without snprintf(). */
     const char digit = (char)('0' + stream % RDS_PRIORITIES);
     const char one_digit[] = {':', 'p', digit, '\0'}, two_digits[] = {':', 'p', '1', digit, '\0'};
     const char *suffix = stream < RDS_PRIORITIES ? one_digit : two_digits;

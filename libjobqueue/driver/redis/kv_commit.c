@@ -2,8 +2,8 @@
  *
  * Atomically stores the decisions of the coordinator: the code in each worker that applies
  * concurrency and rate limits, fires schedules and advances batches and chains. Such a commit
- * changes one queue, and may push jobs. It is refused if the worker has lost its claim, the lock
- * that it took on the queue (kv_read.c).
+ * changes the coordinator's key-value ("kv") data in one queue, and may push jobs. It is refused if
+ * the worker has lost its claim, the lock that it took on the queue (kv_read.c).
  *
  * On a single server, a commit is one call of kv_commit.lua. On a Cluster, the script can reach
  * only the keys of its own queue. Separate commands must then update the keys that all queues
@@ -66,7 +66,7 @@ static bool has_delayed_pushes(const jobq_kv_commit *commit)
 /* Runs kv_commit.lua, and returns the result of read_commit_reply. */
 static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
 {
-    rds_reply *replies[2];
+    rds_reply *replies[2]; /* of the commit, and of the optional command after it */
     int rc;
 
     jobq__redis_add_commit_script(store, commit, registered);
@@ -93,7 +93,7 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
     int rc;
 
     jobq__redis_begin_register(store, 1 + commit->push_count);
-    jobq__redis_add_registration(store, commit->queue, jobq__slice(NULL, 0));
+    jobq__redis_add_registration(store, commit->queue, /* no job id */ jobq__slice(NULL, 0));
     for (size_t i = 0; i < commit->push_count; i++)
         jobq__redis_add_registration(store, commit->queue, commit->pushes[i].id);
     rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
@@ -112,13 +112,13 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
 static int wait_for_commit_replicas(rds_store *store, jobq_kv_commit *commit)
 {
     enum { SHORT_WAIT_DIVISOR = 20 };
-    const int64_t timeout_ms = store->config->read_timeout_ms;
+    const int64_t short_wait_ms = store->config->read_timeout_ms / SHORT_WAIT_DIVISOR;
 
     if (commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
         return jobq__redis_wait_for_replicas(store, commit->queue,
                                              jobq__redis_replica_timeout_ms(store));
     if (commit->replicas == JOBQ_REPLICAS_BEFORE_OTHER_QUEUES && store->cluster &&
-        jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / SHORT_WAIT_DIVISOR) < 0) {
+        jobq__redis_wait_for_replicas(store, commit->queue, short_wait_ms) < 0) {
         commit->unreplicated = true;
         jobq__error_clear();
     }

@@ -24,9 +24,11 @@ static void add_read_script(rds_store *store, const jobq_kv_read *params)
                                  params->key_count);
     jobq__redis_add_int(conn, params->claim); /* the lock's token, or 0 to read without it */
     jobq__redis_add_int(conn, params->claim_ms);
-    jobq__redis_add_int(conn, params->force); /* take over another process's claim */
-    jobq__redis_add_int(conn, (int64_t)params->max_entries);
-    jobq__redis_add_int(conn, (int64_t)params->max_arrivals); /* counts of newly waiting jobs */
+    jobq__redis_add_int(conn, params->force);                /* take over another process's claim */
+    jobq__redis_add_int(conn, (int64_t)params->max_entries); /* of the journal */
+    /* An "arrival" counts the jobs of one group that have newly begun to wait for a limit. They are
+     * read in pages, and arrivals_after is the last group of the previous page. */
+    jobq__redis_add_int(conn, (int64_t)params->max_arrivals);
     jobq__redis_add_slice(conn, params->arrivals_after);
     jobq__redis_add_int(conn,
                         params->max_bytes < INT32_MAX ? (int64_t)params->max_bytes : INT32_MAX);
@@ -55,7 +57,7 @@ static int read_range(const rds_reply *reply, jobq_batch *out, jobq_kv_range *ra
 
     range->more = jobq__redis_next_int(&iter) != 0;
     range->count = reply->count > 0 ? (reply->count - 1) / 2 : 0;
-    range->items = jobq_batch_alloc(out, (range->count + 1) * sizeof(*range->items));
+    range->items = jobq_batch_alloc(out, range->count * sizeof(*range->items));
     if (!range->items)
         return jobq__error_nomem();
     for (size_t i = 0; i < range->count && rc == 0; i++) {

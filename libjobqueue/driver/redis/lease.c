@@ -28,6 +28,7 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
         jobq__redis_add_slice(&store->conn, queues->names[i]);
 }
 
+/* Begins a command on the key "{prefix}" + suffix + worker, the first of its `argc` arguments. */
 void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
                                     jobq_slice worker, size_t argc)
 {
@@ -89,6 +90,8 @@ static void add_renew_script(const rds_visit *visit)
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_RENEW, /* argc */ 3);
     jobq__redis_add_slice(&visit->store->conn, renewal->worker);
     jobq__redis_add_int(&visit->store->conn, renewal->lease_ms);
+
+    /* The third argument is built in store->scratch. It lists the running jobs of this queue. */
     jobq__buf_reset(&visit->store->scratch);
     jobq__redis_append_tokens(visit->store, renewal->running, renewal->running_count,
                               visit->queues[0]);

@@ -20,8 +20,9 @@
 #include "util/error.h"
 
 /* Checks the syntax of a cursor: "number.number.string", or "number.string" for dead jobs. */
-static bool is_cursor(jobq_slice string, int number_count)
+static bool is_cursor(jobq_slice string, uint8_t job_state)
 {
+    const int number_count = job_state == JOBQ_DEAD ? 1 : 2;
     const char *p = string.p, *end = p + string.n;
 
     for (int i = 0; i < number_count; i++) {
@@ -92,6 +93,13 @@ static int collect_page(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
+/* A job in a page is an array that starts with its cursor. A bare cursor marks where the script
+ * stopped early. */
+static bool is_end_of_scan(const rds_reply *item)
+{
+    return item->type == RDS_STRING;
+}
+
 /* Returns the cursor of the page's next job, or the position at which the script stopped scanning.
  * Returns a NULL slice at the end of the page. */
 static jobq_slice next_cursor(const list_state *state, size_t page)
@@ -103,8 +111,7 @@ static jobq_slice next_cursor(const list_state *state, size_t page)
         return (jobq_slice){0};
     item = state->pages[page]->item[state->positions[page]];
     iter = (rds_iter){item, 0};
-    return item->type == RDS_STRING ? jobq__slice(item->p, item->n)
-                                    : jobq__redis_next_string(&iter);
+    return is_end_of_scan(item) ? jobq__slice(item->p, item->n) : jobq__redis_next_string(&iter);
 }
 
 /* Orders "time.id" cursors by descending time, then by descending id. A time with more digits is
@@ -163,7 +170,9 @@ static int merge_pages(rds_store *store, list_state *state)
         const rds_reply *item = state->pages[page]->item[state->positions[page]++];
         int rc;
 
-        if (item->type == RDS_STRING) { /* the script reached its scan limit */
+        /* The jobs that this script did not examine may be newer than the rest of the other pages.
+         * All queues are therefore read again from here. */
+        if (is_end_of_scan(item)) {
             state->scan_complete = false;
             return jobq__redis_copy_slice(&store->arena, jobq__slice(item->p, item->n),
                                           &state->after);
@@ -201,7 +210,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
         rc = rc ? rc : merge_pages(store, &state);
     }
     if (rc == 0 && state.more)
-        params->next = params->last;
+        params->next = params->last; /* where the caller can continue */
     return rc;
 }
 
@@ -211,7 +220,7 @@ int jobq__redis_list(void *store, jobq_list_params *params)
     int rc;
 
     params->next = params->last = jobq__slice(NULL, 0);
-    if (params->after.p && !is_cursor(params->after, params->state == JOBQ_DEAD ? 1 : 2))
+    if (params->after.p && !is_cursor(params->after, params->state))
         return jobq__error_invalid_cursor();
     rc = jobq__redis_begin_operation(store);
     if (rc == 0 && !params->queue.p)

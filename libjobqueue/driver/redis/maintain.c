@@ -5,7 +5,8 @@
  * the jobs of workers whose lease has expired.
  *
  * A worker first maintains the queues that it reserves from. The remaining work is shared through
- * four schedules, which are store-wide sorted sets scored by the time of the next check:
+ * four "schedules" (unrelated to cron schedules). Each is a store-wide sorted set whose members are
+ * scored by the time of their next check:
  *
  *   :queues         all queues; missing leases are restored, and an unused queue is deleted
  *   :due            queues with delayed jobs, expiring jobs or leases that may have expired
@@ -22,7 +23,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { RESTORE_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
+enum { REPAIR_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 
 /* ---- queues that this worker serves ---------------------------------------------------------- */
 
@@ -53,9 +54,10 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
     const bool needs_repair = !store->leases_restored_at_ms ||
-                              now_ms - store->leases_restored_at_ms >= RESTORE_INTERVAL_MS;
+                              now_ms - store->leases_restored_at_ms >= REPAIR_INTERVAL_MS;
     const rds_names *queues = &store->local.queues;
 
+    /* allow_rescue is false just after an outage, while other workers may still be reconnecting. */
     if (params->allow_rescue && queues->count > 0 && needs_repair) {
         const int rc = repair_queues(store, queues);
 
@@ -69,7 +71,7 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 /* ---- the store-wide schedules ---------------------------------------------------------------- */
 
 /* The schedules, in the same order as in claim_maintenance.lua. */
-enum { QUEUES, TIMED_WORK, ACTIVE_QUEUES, ROUTES, SCHEDULE_COUNT };
+enum { QUEUES, DUE_QUEUES, ACTIVE_QUEUES, ROUTES, SCHEDULE_COUNT };
 enum { MEMBERS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
 
 typedef struct {
@@ -107,7 +109,7 @@ static const struct {
     int interval_ms; /* until the next check of a member that stays */
 } schedules[SCHEDULE_COUNT] = {
     [QUEUES] = {":queues", add_delete_if_unused, HOUR_MS},
-    [TIMED_WORK] = {":due", NULL, 0}, /* see process_timed_work() */
+    [DUE_QUEUES] = {":due", NULL, 0}, /* see process_due_queues() */
     [ACTIVE_QUEUES] = {":active_queues", add_has_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", add_route_has_job, 6 * HOUR_MS},
 };
@@ -154,17 +156,17 @@ static void begin_reschedule(rds_store *store, const claimed_members *claimed, i
 }
 
 /* Maintains the claimed queues of :due, and reschedules each for the time of its next work. */
-static int process_timed_work(rds_store *store, jobq_maintenance *params,
+static int process_due_queues(rds_store *store, jobq_maintenance *params,
                               const claimed_members *claimed)
 {
-    const rds_names *queues = &claimed->members[TIMED_WORK];
+    const rds_names *queues = &claimed->members[DUE_QUEUES];
     const int64_t *next_ms;
     const int rc = jobq__redis_run_due_work(store, queues, params, &next_ms);
 
     if (rc < 0)
         return rc;
 
-    begin_reschedule(store, claimed, TIMED_WORK);
+    begin_reschedule(store, claimed, DUE_QUEUES);
     for (size_t i = 0; i < queues->count; i++) {
         jobq__redis_add_slice(&store->conn, queues->names[i]);
         jobq__redis_add_int(&store->conn, next_ms[i]);
@@ -198,16 +200,20 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
                             const claimed_members *claimed, int schedule)
 {
     const rds_names *members = &claimed->members[schedule];
-    int rc = 0;
+
+    if (members->count == 0)
+        return 0;
+    if (schedule == DUE_QUEUES)
+        return process_due_queues(store, params, claimed);
 
     if (schedule == QUEUES) {
+        int rc;
+
         add_restore_leases(store, members);
         rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+        if (rc < 0)
+            return rc;
     }
-    if (rc < 0 || members->count == 0)
-        return rc;
-    if (schedule == TIMED_WORK)
-        return process_timed_work(store, params, claimed);
     return prune_schedule(store, claimed, schedule);
 }
 

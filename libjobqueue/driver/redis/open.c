@@ -33,20 +33,28 @@ static bool is_unix_socket(const jobq_driver_config *config)
     return strcmp(config->scheme, "redis+unix") == 0;
 }
 
-/* The database number is the DSN's path. With Sentinel it follows the master name, and with a Unix
- * socket it is the option db. */
-static int read_database(const jobq_driver_config *config, int *database_out)
+/* Finds the database number in the DSN, or returns an empty slice. It is 3 in each of these:
+ *
+ *   redis://host/3
+ *   redis-sentinel://host/mymaster/3
+ *   redis+unix:///run/redis.sock?db=3 */
+static jobq_slice database_text(const jobq_driver_config *config)
 {
-    jobq_slice value = jobq__slice_text(jobq__dsn_option(config, "db"));
-    int64_t database = 0;
-
     if (is_sentinel(config)) {
         const char *slash = strchr(config->path.p, '/');
 
-        value = jobq__slice_text(slash ? slash + 1 : NULL);
-    } else if (!is_unix_socket(config) && config->path.n) {
-        value = config->path;
+        return jobq__slice_text(slash ? slash + 1 : NULL);
     }
+    if (!is_unix_socket(config) && config->path.n)
+        return config->path;
+    return jobq__slice_text(jobq__dsn_option(config, "db"));
+}
+
+static int read_database(const jobq_driver_config *config, int *database_out)
+{
+    const jobq_slice value = database_text(config);
+    int64_t database = 0;
+
     if (value.n &&
         (!jobq__str_int(value.p, value.n, &database) || database < 0 || database > MAX_DATABASE))
         return jobq__redis_config_error(
@@ -69,7 +77,9 @@ static int read_wait_replicas(rds_store *store)
 
 static bool has_tls_options(const jobq_driver_config *config)
 {
-    return config->ca || config->cert || config->key || (config->verify_explicit && config->verify);
+    const bool user_asked_to_verify = config->verify_explicit && config->verify;
+
+    return config->ca || config->cert || config->key || user_asked_to_verify;
 }
 
 static int validate_config(const jobq_driver_config *config)

@@ -5,7 +5,7 @@
  *
  *   - with a lane (a list of jobs that wait for the same limits): the first jobs of that lane
  *   - without a lane: jobs below a given priority that the limits have already allowed to run, but
- *     that no worker has reserved yet
+ *     that no worker has reserved yet; the caller may make them wait again in favour of urgent jobs
  *
  * scripts/peek.lua describes the arguments and the reply.
  */
@@ -21,13 +21,16 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
     rds_stored_job stored = {.entry_id = jobq__slice_text("")};
     jobq_record record = {0};
     const jobq_counters *counters = &record.counters;
-    uint8_t flags;
+    uint8_t unused_flags;
+    bool goes_first;
     int rc;
 
     stored.job = jobq__redis_next_string(iter);
     stored.meta = jobq__redis_next_string(iter);
-    stored.stream = (uint8_t)jobq__redis_next_int(iter); /* the priority serves as its number */
-    rc = jobq__redis_read_job(&stored, /* omits_payload */ false, out, &record, &flags);
+    stored.stream = (uint8_t)jobq__redis_next_int(iter); /* becomes record.priority */
+    goes_first = jobq__redis_next_int(iter) != 0;
+
+    rc = jobq__redis_read_job(&stored, /* omits_payload */ false, out, &record, &unused_flags);
     *job = (jobq_peeked_job){.id = record.id,
                              .name = record.name,
                              .header = record.header,
@@ -37,7 +40,7 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
                              .was_attempted = counters->failures || counters->crashes ||
                                               counters->releases || counters->suspensions,
                              .enqueued_at_ms = record.enqueued_at_ms,
-                             .goes_first = jobq__redis_next_int(iter) != 0,
+                             .goes_first = goes_first,
                              .priority = record.priority,
                              .available_at_ms = record.available_at_ms,
                              .sequence = record.sequence};

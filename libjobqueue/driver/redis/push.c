@@ -56,6 +56,7 @@ static bool are_ordinary(const jobq_push *items, size_t n)
 static int push_ordinary(rds_store *store, jobq_push *items, size_t n)
 {
     rds_reply *reply;
+    size_t stored_count;
     int rc;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
@@ -72,7 +73,8 @@ static int push_ordinary(rds_store *store, jobq_push *items, size_t n)
     if (reply->type != RDS_INTEGER)
         return RDS_NOT_STORED;
 
-    for (size_t i = (size_t)reply->integer; i < n; i++)
+    stored_count = (size_t)reply->integer;
+    for (size_t i = stored_count; i < n; i++)
         items[i].result = JOBQ_EFULL;
     return 0;
 }
@@ -91,6 +93,7 @@ static int try_single_call(rds_store *store, jobq_push *items, size_t n)
     return RDS_NOT_STORED;
 }
 
+/* Tries the single call, and otherwise takes the general path, which can store any batch. */
 static int store_items(rds_store *store, jobq_push *items, size_t n)
 {
     int rc = try_single_call(store, items, n);
@@ -100,7 +103,7 @@ static int store_items(rds_store *store, jobq_push *items, size_t n)
 
     if (store->cluster)
         rc = jobq__redis_push_on_cluster(store, items, n);
-    else
+    else /* on a single server, the script does its own registering */
         rc = jobq__redis_push_checked(store, items, n, /* registered */ true);
     return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }
@@ -127,5 +130,6 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
     rc = rc ? rc : store_items(store, items, n);
     if (rc == 0 && store->wait_replicas > 0)
         rc = wait_for_all_replicas(store, items, n);
+    /* Fail if Sentinel has meanwhile replaced the master that took the write. */
     return rc ? rc : jobq__redis_confirm_master(store);
 }

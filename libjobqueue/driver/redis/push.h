@@ -9,6 +9,10 @@
 #include "driver/redis/job.h"
 #include "driver/redis/keys.h"
 
+/* A result besides 0 and the errors: the script has stored nothing, for example because the queue
+ * must be created first. The caller then takes a more general path. */
+enum { RDS_NOT_STORED = 1 };
+
 /* Explains the error of a batch that has failed on only some nodes of a Cluster. */
 #define RDS_PARTLY_STORED "other queues of the batch were stored"
 
@@ -24,6 +28,7 @@ static inline bool jobq__redis_is_delayed(const jobq_push *item)
     return item->at_ms > 0 || item->delay_ms > 0;
 }
 
+/* Whether one script call can store both items. On a Cluster, a call can reach only one queue. */
 static inline bool jobq__redis_belong_in_same_call(const rds_store *self, const jobq_push *a,
                                                    const jobq_push *b)
 {
@@ -40,9 +45,7 @@ static inline void jobq__redis_add_job(rds_store *self, const jobq_push *item)
 /* Adds the script arguments for one job to push (scripts/includes/push_item.lua).
  * `may_replace` lets it replace the job that has the same unique key, if the push asks for that. */
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
-/* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED if
- * the script stored nothing because the queue or stream must be created first. */
-enum { RDS_NOT_STORED = 1 };
+/* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED. */
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n);
 

@@ -19,23 +19,26 @@
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace)
 {
     rds_conn *conn = &store->conn;
+    const bool has_due_time = item->at_ms > 0; /* overrides the delay */
     char priority[32] = {(char)('0' + item->priority)};
 
-    /* A replacing push appends "r" and its maximum wait to the priority digit. */
+    /* The priority is a digit, such as "5". "5r60000" also asks to replace (debounce) the job,
+     * which must still be due at most 60000 ms after its first push. */
     if (may_replace && item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         snprintf(priority + 1, sizeof(priority) - 1, "r%lld",
-                 (long long)(item->max_wait_ms > 0 ? item->max_wait_ms : 0));
+                 (long long)jobq__max(item->max_wait_ms, 0));
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, item->queue, ""));
     jobq__redis_add_string(conn, priority);
     jobq__redis_add_slice(conn, item->id);
-    jobq__redis_add_int(conn, item->at_ms > 0 ? item->at_ms : 0);
-    jobq__redis_add_int(conn, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
+    jobq__redis_add_int(conn, has_due_time ? item->at_ms : 0);
+    jobq__redis_add_int(conn, has_due_time ? 0 : jobq__max(item->delay_ms, 0));
     jobq__redis_add_slice(conn, item->unique);
     jobq__redis_add_job(store, item);
 }
 
 /* Sets the items' results. The reply lists the items that were not simply inserted: position,
- * result, job id. Returns 0, an error, or RDS_NOT_STORED if the queue must be registered first. */
+ * result, and the id of the job that has the unique key. Returns 0, an error, or RDS_NOT_STORED if
+ * the queue must be registered first. */
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n)
 {
@@ -82,15 +85,15 @@ static bool has_call_for(const rds_store *store, const push_call *calls, size_t 
 }
 
 /* Distributes the items that have not been rejected yet over script calls, preserving their order.
- * `sorted` is memory for n pointers, which holds the calls' lists of items. Returns the number of
+ * `storage` is memory for n pointers, which holds the calls' lists of items. Returns the number of
  * calls. */
 static size_t split_into_calls(const rds_store *store, jobq_push *items, size_t n, push_call *calls,
-                               jobq_push **sorted)
+                               jobq_push **storage)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        push_call call = {.items = sorted};
+        push_call call = {.items = storage};
 
         if (items[i].result != 0 || has_call_for(store, calls, count, &items[i]))
             continue;
@@ -98,7 +101,7 @@ static size_t split_into_calls(const rds_store *store, jobq_push *items, size_t 
             if (items[k].result == 0 &&
                 jobq__redis_belong_in_same_call(store, &items[i], &items[k]))
                 call.items[call.count++] = &items[k];
-        sorted += call.count;
+        storage += call.count;
         calls[count++] = call;
     }
     return count;
@@ -131,27 +134,30 @@ int jobq__redis_push_checked(rds_store *store, jobq_push *items, size_t n, bool 
 {
     push_call *calls = RDS_NEW_ARRAY(store, push_call, n);
     rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n); /* see add_calls() */
-    jobq_push **sorted = RDS_NEW_ARRAY(store, jobq_push *, n);
+    jobq_push **storage = RDS_NEW_ARRAY(store, jobq_push *, n);
     size_t count, successful_calls = 0;
     int rc, first_error = 0;
 
-    if (!calls || !replies || !sorted)
+    if (!calls || !replies || !storage)
         return jobq__error_nomem();
 
-    count = split_into_calls(store, items, n, calls, sorted);
+    count = split_into_calls(store, items, n, calls, storage);
     if (count == 0)
         return 0;
 
     add_calls(store, calls, count, registered);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
-    for (size_t c = 0; c < count && rc == 0; c++) {
+    if (rc != 0)
+        return rc;
+
+    for (size_t c = 0; c < count; c++) {
         int result =
             jobq__redis_read_push_results(store, replies[c], calls[c].items, calls[c].count);
 
         successful_calls += result == 0;
         first_error = first_error ? first_error : result;
     }
-    if (rc == 0 && first_error && successful_calls)
+    if (first_error && successful_calls)
         return jobq__redis_unknown_outcome(RDS_PARTLY_STORED);
-    return rc ? rc : first_error;
+    return first_error;
 }

@@ -48,6 +48,7 @@ static int reject_ids_in_other_queues(rds_store *store, const rds_routes *routes
                                       jobq_push *const *custom)
 {
     rds_reply **replies;
+    size_t next_reply = 0;
     int rc;
 
     for (size_t i = 0; i < routes->queues.count; i++)
@@ -58,8 +59,12 @@ static int reject_ids_in_other_queues(rds_store *store, const rds_routes *routes
         }
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     for (size_t i = 0; i < routes->queues.count && rc == 0; i++)
-        if (is_in_other_queue(routes, i, custom) && (*replies++)->integer)
-            custom[routes->id_index[i]]->result = JOBQ_EEXISTS;
+        if (is_in_other_queue(routes, i, custom)) {
+            const bool has_job = replies[next_reply++]->integer != 0;
+
+            if (has_job)
+                custom[routes->id_index[i]]->result = JOBQ_EEXISTS;
+        }
     return rc;
 }
 
@@ -81,7 +86,7 @@ static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size
             ids[custom_count] = items[i].id;
             custom[custom_count++] = &items[i];
         }
-    add_registrations(store, items, n);
+    add_registrations(store, items, n); /* sent in the same round trip as the lookup */
     rc = jobq__redis_find_queues(store, ids, custom_count, &routes);
     if (rc < 0)
         return rc;
@@ -93,21 +98,25 @@ static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size
  * so such a batch is pushed one job at a time. */
 static bool has_duplicate_ids(const jobq_push *items, size_t n)
 {
-    for (size_t i = 1; i < n; i++)
-        for (size_t k = 0; k < i && !items[i].fresh_id; k++)
+    for (size_t i = 1; i < n; i++) {
+        if (items[i].fresh_id)
+            continue;
+        for (size_t k = 0; k < i; k++)
             if (jobq__slice_equal(items[i].id, items[k].id))
                 return true;
+    }
     return false;
 }
 
 int jobq__redis_push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 {
-    const size_t step = has_duplicate_ids(items, n) ? 1 : n;
+    const size_t items_per_push = has_duplicate_ids(items, n) ? 1 : n;
     int rc = 0;
 
-    for (size_t i = 0; i < n && rc == 0; i += step) {
-        rc = register_and_reject_used_ids(store, &items[i], step);
-        rc = rc ? rc : jobq__redis_push_checked(store, &items[i], step, /* registered */ true);
+    for (size_t i = 0; i < n && rc == 0; i += items_per_push) {
+        rc = register_and_reject_used_ids(store, &items[i], items_per_push);
+        rc = rc ? rc
+                : jobq__redis_push_checked(store, &items[i], items_per_push, /* registered */ true);
         if (rc < 0 && i > 0)
             rc = jobq__redis_unknown_outcome(RDS_PARTLY_STORED);
     }

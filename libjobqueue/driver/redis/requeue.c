@@ -36,10 +36,11 @@ static int send_requeues(rds_store *store, size_t n)
 {
     rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);
 
-    if (replies)
-        return jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
-    jobq__redis_disconnect(store);
-    return jobq__error_nomem();
+    if (!replies) {
+        jobq__redis_disconnect(store); /* abandons the unsent commands */
+        return jobq__error_nomem();
+    }
+    return jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
 }
 
 int jobq__redis_requeue_surplus(rds_fetch *fetch)
@@ -58,13 +59,15 @@ int jobq__redis_requeue_surplus(rds_fetch *fetch)
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
     jobq_batch *out = fetch->exchange->out;
+    jobq_record *first_fetched;
     struct jobq_error cause;
     size_t n = 0;
 
     if (!out)
         return;
-    for (jobq_record *record = fetch->last_before ? fetch->last_before->next : out->first; record;
-         record = record->next) {
+
+    first_fetched = fetch->last_before ? fetch->last_before->next : out->first;
+    for (jobq_record *record = first_fetched; record; record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
 
         /* A record that could not be decoded has no token yet. */

@@ -29,7 +29,7 @@ bool jobq__redis_has_enough_jobs(const rds_fetch *fetch)
 }
 
 /* Returns the COUNT of the direct read. XREADGROUP cannot limit bytes, so the worker's byte limit
- * is converted to a number of jobs of the recent mean size. */
+ * is converted to a number of jobs of the recent mean size, plus the one that crosses the limit. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
     const size_t mean_size = (size_t)jobq__max(fetch->store->direct.body_bytes, 1);
@@ -123,8 +123,9 @@ static rds_stored_job next_stored_job(rds_iter *iter)
     stored.meta = jobq__redis_next_string(iter);
     stored.rescue_counters = jobq__redis_next_string(iter);
     stored.cancel_request = jobq__redis_next_string(iter);
-    /* The reply has this last value only for an entry that was delivered before. */
-    stored.has_attachments = stored.deliveries > 1 && jobq__redis_next_int(iter);
+    /* An earlier delivery may have left attachments (stored steps or signals). */
+    if (stored.deliveries > 1)
+        stored.has_attachments = jobq__redis_next_int(iter) != 0;
     return stored;
 }
 
@@ -231,6 +232,7 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
         return jobq__redis_protocol_error(fetch->store);
 
     entries = reply->item[0]->item[1];
+    /* There is room for all these entries, and for those of a later call of reserve.lua. */
     fetch->surplus = RDS_NEW_ARRAY(fetch->store, rds_token, entries->count + fetch->exchange->want);
     if (!fetch->surplus)
         return jobq__error_nomem();

@@ -9,7 +9,8 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Builds the field that holds a job's error together with its history (details.c). */
+/* Builds the field that holds a job's error together with its history (details.c). The
+ * encoder expects the outcome of an attempt, so the error is passed as one. */
 static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *field_out)
 {
     const jobq_settlement failure = {.error = job->error};
@@ -28,6 +29,7 @@ static int add_job(rds_store *store, const jobq_record *job)
     const int64_t numbers[] = {job->state,      job->priority,      job->reason,
                                job->died_at_ms, job->keep_until_ms, job->unique_role,
                                job->goes_first, job->was_rescued,   (int64_t)history_count};
+    /* The parts that never change are encoded in the same way as for a push. */
     const jobq_push item = {.id = job->id,
                             .name = job->name,
                             .header = job->header,
@@ -89,7 +91,7 @@ int jobq__redis_restore(void *handle, const jobq_restore *params)
      * maps the job ids to it, and schedules its maintenance. */
     if (rc == 0 && store->cluster) {
         jobq__redis_begin_register(store, 1 + params->job_count);
-        jobq__redis_add_registration(store, params->queue, jobq__slice(NULL, 0));
+        jobq__redis_add_registration(store, params->queue, /* no job id */ jobq__slice(NULL, 0));
         for (size_t i = 0; i < params->job_count; i++)
             jobq__redis_add_registration(store, params->queue, params->jobs[i].id);
         jobq__redis_schedule_maintenance(store, params->queue);

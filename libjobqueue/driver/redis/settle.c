@@ -3,7 +3,7 @@
  * Sends the outcomes of a worker's jobs to Redis. Each outcome, such as done, retry or dead, is a
  * "settlement". They arrive in an exchange, the call that also reserves the worker's next jobs.
  *
- * A queue has one Redis stream per priority, and a job is an entry in a stream. The steps are:
+ * A job is an entry in one of its queue's Redis streams, which separate priorities. The steps are:
  *
  * 1. Group the settlements by stream.
  * 2. Compress their errors, if there are any (settle_errors.c).
@@ -27,7 +27,7 @@ typedef struct {
     jobq_slice queue;
     uint32_t queue_hash;
     uint8_t number;         /* which of the queue's streams */
-    rds_entry_id low, high; /* the range of their entry ids */
+    rds_entry_id low, high; /* the range of their entry ids, which the script looks up in bulk */
     size_t count;
     size_t failure_hook_count; /* new jobs that run the `failed` callback of a dead job */
     size_t read_count;         /* settlements for which the script reads the job */
@@ -114,7 +114,7 @@ static void assign_stream(rds_settle_batch *batch, jobq_settlement *settlement, 
 
 /* For a done job that is not kept: returns the cheapest operation that removes everything stored
  * for it, and writes the data of that operation. */
-static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
+static int encode_deletion(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
     if (must_report_end(flags)) {
         if (flags & RDS_JOURNALED && settlement->stored_result.p) {
@@ -146,7 +146,7 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     int op;
 
     if (settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0)
-        op = write_delete(data, settlement, token.flags);
+        op = encode_deletion(data, settlement, token.flags);
     else
         op = jobq__redis_write_settle_data(data, settlement, token.flags & RDS_RESCUED);
 
@@ -204,6 +204,9 @@ static bool is_first_stream_of_queue(const rds_settle_batch *batch, size_t index
 static void add_script(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t first)
 {
+    /* Ask when maintenance is next due, unless reserve.lua follows and reports that anyway. */
+    const bool asks_for_due_time = exchange->queue_count == 0;
+    const size_t start = batch->sent_count;
     size_t argc = RDS_SETTLE_FIXED_ARGS, stream_count = 0; /* settle.lua lists the arguments */
 
     for (size_t i = first; i < batch->stream_count; i++)
@@ -213,16 +216,15 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
             stream_count++;
         }
 
-    batch->script_starts[batch->script_count++] = batch->sent_count;
+    batch->script_starts[batch->script_count++] = start;
     jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->streams[first].queue, 1, argc);
     jobq__redis_add_consumer(store, exchange->worker);
-    /* Ask when maintenance is next due, unless reserve.lua follows and reports that anyway. */
-    jobq__redis_add_string(&store->conn, exchange->queue_count ? "0" : "1");
+    jobq__redis_add_string(&store->conn, asks_for_due_time ? "1" : "0");
     jobq__redis_add_int(&store->conn, (int64_t)stream_count);
     for (size_t i = first; i < batch->stream_count; i++)
         if (same_queue(&batch->streams[i], &batch->streams[first]))
             add_stream(store, exchange, batch, i);
-    add_failure_hooks(store, exchange, batch, batch->script_starts[batch->script_count - 1]);
+    add_failure_hooks(store, exchange, batch, start);
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */
@@ -289,9 +291,10 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
             return settle_error(store, batch, replies, replies[i]);
     for (size_t i = 0; i < batch->script_count; i++) {
         rds_iter iter = {replies[i], 0};
-        int64_t now_ms = jobq__redis_next_int(&iter);
+        const int64_t now_ms = jobq__redis_next_int(&iter);
+        const int64_t due_ms = jobq__redis_next_int(&iter);
 
-        jobq__redis_merge_due_time(fetch, now_ms, jobq__redis_next_int(&iter));
+        jobq__redis_merge_due_time(fetch, now_ms, due_ms);
 
         while (jobq__redis_has_next(&iter)) {
             size_t position = batch->script_starts[i] + (size_t)jobq__redis_next_int(&iter);

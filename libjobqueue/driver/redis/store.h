@@ -77,13 +77,14 @@ typedef struct rds_sentinels rds_sentinels;
 /* A handle on one store. The driver's operations receive it as `void *`. */
 typedef struct {
     const jobq_driver_config *config;
-    jobq__buf base; /* "{prefix}" */
+    jobq__buf base; /* "{prefix}", from which all key names are built */
 
     /* Connections, and the workers that use them: */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
     rds_waiter *waiter;   /* the subscriptions that wake an idle worker; NULL until used */
     rds_watcher *watcher; /* tracks which of very many queues have work (watch.c) */
     rds_cluster *cluster; /* NULL for a single server */
+    rds_finished_reader finished_reader;
     rds_local_workers local;
 
     /* Where and how to connect: */
@@ -104,18 +105,18 @@ typedef struct {
     int64_t next_due_ms;     /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
     bool maintenance_overdue; /* store-wide maintenance is behind schedule */
-    rds_finished_reader finished_reader;
     /* Maintenance periodically restores leases that Redis may have lost. This is when it last did
      * so (monotonic), or 0. */
     int64_t leases_restored_at_ms;
     rds_script_hashes script_hashes; /* for EVALSHA */
 
     /* Temporary memory: */
-    jobq__buf scratch;
+    jobq__buf scratch; /* for building one key or argument at a time */
     jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
 
-/* Allocates zeroed memory that lasts until the next operation. Returns NULL if memory runs out. */
+/* Allocates a zeroed array that lasts until the next operation. It has one extra element, so that
+ * an array of pointers ends with NULL. Returns NULL if memory runs out. */
 #define RDS_NEW_ARRAY(store, type, count) \
     jobq__arena_alloc(&(store)->arena, ((count) + 1) * sizeof(type))
 

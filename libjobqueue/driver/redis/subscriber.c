@@ -4,8 +4,8 @@
  * which announces jobs, and to the control channel, which announces pauses, restarts and cancel
  * requests.
  *
- * Messages can be lost, so the caller (wait.c or watch.c) also polls Redis, at the time poll_at_ms.
- * A message or a broken connection makes that poll due at once.
+ * Messages can be lost, so the caller (wait.c or watch.c) also "polls": it asks Redis for work at
+ * the time poll_at_ms. A message or a broken connection makes that poll due at once.
  *
  * A script learns from the result of PUBLISH whether a worker is still subscribed. That result
  * counts only the subscribers of the script's own server, so on a Cluster the worker subscribes on
@@ -55,7 +55,7 @@ int jobq__redis_subscriber_set_queues(rds_subscriber *subscriber, const jobq_sli
 
     subscriber->queues.count = 0;
     jobq__arena_reset(&subscriber->arena);
-    names = jobq__arena_alloc(&subscriber->arena, (count + 1) * sizeof(*names));
+    names = jobq__arena_alloc(&subscriber->arena, count * sizeof(*names));
     if (!names)
         return jobq__error_nomem();
     for (size_t i = 0; i < count; i++)
@@ -76,19 +76,20 @@ static void close_subscriptions(rds_subscriber *subscriber)
 static int open_subscription(rds_store *store, rds_subscriber *subscriber, subscription *sub,
                              int64_t deadline_ms)
 {
-    const jobq__buf *channels[] = {&subscriber->channel, &subscriber->control_channel};
-    rds_reply *replies[2];
+    enum { CHANNELS = 2 };
+    const jobq__buf *channels[CHANNELS] = {&subscriber->channel, &subscriber->control_channel};
+    rds_reply *replies[CHANNELS];
     int rc = jobq__redis_connect_to(store, &sub->conn, /* check_server */ false, &sub->address,
                                     deadline_ms);
 
     if (rc < 0)
         return rc;
 
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < CHANNELS; i++) {
         jobq__redis_begin_command(&sub->conn, "SUBSCRIBE", 1);
         jobq__redis_add_buf(&sub->conn, channels[i]);
     }
-    rc = jobq__redis_transact(&sub->conn, 2, replies, deadline_ms);
+    rc = jobq__redis_transact(&sub->conn, CHANNELS, replies, deadline_ms);
     if (rc != 0)
         return rc;
 
@@ -106,19 +107,23 @@ static int subscribe(rds_store *store, rds_subscriber *subscriber, const jobq__b
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
     rds_address address;
+    subscription *sub;
     int rc;
 
     if (key->failed)
         return jobq__error_nomem();
     rc = jobq__redis_address_of(store, jobq__slice(key->p, key->n), &address);
-    if (rc < 0 || subscriber->count == MAX_SUBSCRIPTIONS)
+    if (rc < 0)
         return rc;
+    if (subscriber->count == MAX_SUBSCRIPTIONS)
+        return 0;
     for (size_t i = 0; i < subscriber->count; i++)
         if (jobq__redis_same_address(&subscriber->subscriptions[i].address, &address))
             return 0;
-    subscriber->subscriptions[subscriber->count].address = address;
-    return open_subscription(store, subscriber, &subscriber->subscriptions[subscriber->count++],
-                             deadline_ms);
+
+    sub = &subscriber->subscriptions[subscriber->count++];
+    sub->address = address;
+    return open_subscription(store, subscriber, sub, deadline_ms);
 }
 
 /* Sends a PING at most every POLL_MS. Returns false if the previous one was not answered. */

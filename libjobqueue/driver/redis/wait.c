@@ -48,8 +48,8 @@ static rds_waiter *new_waiter(const rds_store *store)
     return waiter;
 }
 
-/* Pipelines a script for the waiter's queues: one for all, or on a Cluster one for each. Returns
- * the number of calls. */
+/* Pipelines poll.lua or end_idle.lua, which take the same arguments. One call covers all the
+ * waiter's queues, or on a Cluster one queue. Returns the number of calls. */
 static size_t add_scripts(rds_store *store, rds_script_id script)
 {
     const rds_waiter *waiter = store->waiter;
@@ -171,9 +171,10 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
     rds_store *store = handle;
     const int64_t end_ms =
         params->timeout_ms < 0 ? INT64_MAX : jobq__clock_mono_ms() + params->timeout_ms;
+    const bool awaits_only_one_job = params->job.p && params->queue_count == 0;
     int rc;
 
-    if (params->job.p && params->queue_count == 0)
+    if (awaits_only_one_job)
         return jobq__redis_wait_for_job(store, params);
     if (params->watch)
         return jobq__redis_wait_for_watch(store, params, end_ms);

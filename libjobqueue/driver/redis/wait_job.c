@@ -18,9 +18,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define FOREVER_MS ((int64_t)1 << 40)
 enum {
-    BLOCK_MS = 10000,
+    BLOCK_MS = 10000,       /* the timeout of XREAD */
     REPLY_MARGIN_MS = 1000, /* no reply this long after BLOCK_MS: the connection is dead */
     WAITER_FLAG_TTL_MS = 3 * BLOCK_MS, /* lifetime of :has_waiters */
     CONTROL_CHECK_MS = 800,            /* interval of checks for pause, restart and cancel */
@@ -38,7 +37,8 @@ typedef struct {
     const jobq_wait *params;
     jobq_slice queue;
     bool finished;
-    char location[LOCATION_SIZE], last_event_id[ENTRY_ID_SIZE];
+    char location[LOCATION_SIZE];
+    char last_event_id[ENTRY_ID_SIZE]; /* the next XREAD of :finished starts after this */
 } awaited_job;
 
 static void copy_string(char *to, size_t size, jobq_slice from)
@@ -88,17 +88,20 @@ static int connect_reader(rds_store *store, const awaited_job *awaited, rds_fini
     const bool has_reconnected = reader->connection_count != store->connection_count;
     const bool may_need_other_node =
         store->cluster && reader->queue_hash != jobq__redis_queue_hash(awaited->queue);
+    const jobq__buf *key;
 
     if (reader->conn.fd >= 0 &&
         (has_reconnected || may_need_other_node || jobq__redis_is_stale(&reader->conn)))
         close_reader(reader);
     if (reader->conn.fd >= 0)
         return 0;
-    if (jobq__redis_queue_key(store, awaited->queue, ":finished")->failed)
+
+    key = jobq__redis_queue_key(store, awaited->queue, ":finished");
+    if (key->failed)
         return jobq__error_nomem();
     reader->connection_count = store->connection_count;
     return jobq__redis_connect(store, &reader->conn, /* check_server */ false,
-                               jobq__slice(store->scratch.p, store->scratch.n), deadline_ms);
+                               jobq__slice(key->p, key->n), deadline_ms);
 }
 
 static int send_xread(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader)
@@ -149,7 +152,8 @@ static void clean_up_previous_read(const rds_store *store, const awaited_job *aw
     }
 }
 
-/* An entry is [entry id, [location, job id]]. */
+/* An entry is [entry id, [location, job id]]. A match of either is enough, because a wrong match
+ * only costs a poll. */
 static bool may_concern_job(const awaited_job *awaited, const rds_reply *entry)
 {
     const rds_reply *fields = entry->count == 2 ? entry->item[1] : NULL;
@@ -196,9 +200,9 @@ static int64_t next_deadline(const awaited_job *awaited, const rds_finished_read
 
 /* Returns REPLY_ARRIVED when `conn` (which may be NULL) is readable, JOBQ_WAIT_WOKEN when wake_fd
  * is, JOBQ_WAIT_TIMEOUT at the deadline, or an error. */
-static int sleep_on(const awaited_job *awaited, rds_conn *conn, int64_t deadline_ms)
+static int sleep_on(int wake_fd, rds_conn *conn, int64_t deadline_ms)
 {
-    struct pollfd fds[2] = {{.fd = awaited->params->wake_fd, .events = POLLIN},
+    struct pollfd fds[2] = {{.fd = wake_fd, .events = POLLIN},
                             {.fd = conn ? conn->fd : -1, .events = POLLIN}};
     const int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
     int n = poll(fds, 2, remaining_ms < 0 ? 0 : (int)remaining_ms);
@@ -256,7 +260,8 @@ static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_
         int rc = reader->read_pending ? 0 : send_xread(store, awaited, reader);
 
         if (rc == 0)
-            rc = sleep_on(awaited, &reader->conn, next_deadline(awaited, reader, end_ms));
+            rc = sleep_on(awaited->params->wake_fd, &reader->conn,
+                          next_deadline(awaited, reader, end_ms));
         if (rc == JOBQ_WAIT_TIMEOUT)
             return handle_timeout(reader, end_ms);
         if (rc == JOBQ_WAIT_WOKEN || rc == JOBQ_EINTR)
@@ -275,20 +280,21 @@ static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_
  * the job may have finished, so that the caller looks it up again. */
 static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
 {
-    const awaited_job awaited = {.params = params};
     const int64_t now = jobq__clock_mono_ms();
     const int64_t interval_ms =
         params->poll_ms > 0 && params->poll_ms < POLL_MS ? params->poll_ms : POLL_MS;
-    int rc = sleep_on(&awaited, NULL, jobq__min(now + interval_ms, end_ms));
+    int rc = sleep_on(params->wake_fd, NULL, jobq__min(now + interval_ms, end_ms));
 
     return rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
 }
 
-/* Returns JOBQ_WAIT_JOBS if the job may have finished, another JOBQ_WAIT_* reason, or an error. */
+/* params->queues points to the job's queue, or is NULL if that is unknown. The caller can end the
+ * wait early by making params->wake_fd readable.
+ * Returns JOBQ_WAIT_JOBS if the job may have finished, another JOBQ_WAIT_* reason, or an error. */
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 {
     const int64_t start = jobq__clock_mono_ms();
-    const int64_t end = params->timeout_ms < 0 ? start + FOREVER_MS : start + params->timeout_ms;
+    const int64_t end = params->timeout_ms < 0 ? INT64_MAX : start + params->timeout_ms;
     rds_finished_reader *reader = &store->finished_reader;
     awaited_job awaited = {.params = params};
     int rc = POLL_AGAIN;

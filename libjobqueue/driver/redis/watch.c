@@ -11,8 +11,12 @@
  * A new subscription may have missed messages, so all queues are checked then. In case a message is
  * lost in another way, each queue is also checked at least every RECHECK_SECONDS.
  *
- * A jobq_watch is the caller's list of queues, and receives the results. The rds_watcher keeps the
- * time of each queue's next check between calls. Its rds_subscriber receives the messages.
+ * Three objects take part:
+ *
+ *   watch       the caller's request: its list of queues, and the results
+ *   watcher     this file's state between calls: when to check each queue next
+ *   subscriber  the Pub/Sub connections that receive the messages (subscriber.c)
+ *
  * If the Redis account may not subscribe (subscriber->denied), all queues are polled instead.
  */
 #include "driver/watch.h"
@@ -43,9 +47,9 @@ struct rds_watcher {
     rds_subscriber *subscriber;
     uint64_t hash; /* identifies the list of queues */
     size_t count;
-    queue_key *keys;         /* sorted */
+    queue_key *keys;         /* sorted, to find the queue that a message names */
     int64_t *check_at_ms;    /* 0 = at once */
-    int64_t due_ms;          /* when a wait must next check the queues */
+    int64_t wake_at_ms;      /* when a wait must next check the queues */
     bool has_message;        /* a message has arrived since the last check_queues() */
     size_t kept_queue_count; /* queues with a lease after the idle ones were last given up */
 };
@@ -140,7 +144,7 @@ static int64_t recheck_at_ms(int64_t now_ms)
 typedef struct {
     int64_t due_in_ms;           /* until the queue has work */
     int64_t locked_for_ms;       /* until another process's lock on that work ends */
-    int64_t lease_expires_in_ms; /* until another worker's lease expires */
+    int64_t lease_expires_in_ms; /* until another worker's lease expires; 0 = it has expired */
 } queue_times;
 
 /* Reports a queue's work to the caller, and returns how long to wait before checking it again. */
@@ -171,13 +175,13 @@ static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
     for (size_t i = 0; i < visit->count; i++) {
         const size_t index = jobq__watch_find(watch, visit->queues[i]);
         queue_times times;
-        int64_t work_at_ms;
+        int64_t check_at_ms;
 
         times.due_in_ms = jobq__redis_next_bounded(&iter);
         times.locked_for_ms = jobq__redis_next_bounded(&iter);
         times.lease_expires_in_ms = jobq__redis_next_bounded(&iter);
-        work_at_ms = now_ms + report_work(watch, visit->queues[i], times);
-        visit->store->watcher->check_at_ms[index] = jobq__min(work_at_ms, recheck_at_ms(now_ms));
+        check_at_ms = now_ms + report_work(watch, visit->queues[i], times);
+        visit->store->watcher->check_at_ms[index] = jobq__min(check_at_ms, recheck_at_ms(now_ms));
     }
     return 0;
 }
@@ -200,7 +204,7 @@ static int check_queues(rds_store *store, jobq_watch *watch)
                                         .multi_queue = true,
                                         .idempotency = RDS_IDEMPOTENT};
     const int64_t now_ms = jobq__clock_mono_ms();
-    jobq__buf names = {0};
+    jobq__buf names = {0}; /* used as a growing array of jobq_slice */
     rds_names due;
     int rc;
 
@@ -210,8 +214,10 @@ static int check_queues(rds_store *store, jobq_watch *watch)
             jobq__buf_add(&names, &watch->queues[i], sizeof(jobq_slice));
     jobq__redis_add_get(store, ":control");
     due = (rds_names){(void *)names.p, names.n / sizeof(jobq_slice)};
-    rc =
-        names.failed ? jobq__error_nomem() : jobq__redis_visit_queues(store, &visitor, &due, watch);
+    if (names.failed)
+        rc = jobq__error_nomem();
+    else
+        rc = jobq__redis_visit_queues(store, &visitor, &due, watch);
     jobq__buf_free(&names);
     return rc;
 }
@@ -311,7 +317,7 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
     rds_watcher *watcher = store->watcher;
     rds_subscriber *subscriber = watcher->subscriber;
 
-    if (watcher->has_message || watcher->due_ms <= now_ms ||
+    if (watcher->has_message || watcher->wake_at_ms <= now_ms ||
         jobq__redis_must_poll(store, subscriber)) {
         const int rc = find_work(store, params->watch);
 
@@ -322,11 +328,13 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         /* Sleep until the earliest reported work (timer_ms) or the next check in the future. A
          * queue whose job is due within JOBQ__WATCH_AHEAD_MS has a check time in the past. Using
          * that time would cause a busy loop until the job is due. */
-        watcher->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
+        watcher->wake_at_ms =
+            jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
     }
     if (params->control_version && *params->control_version != store->control_version)
         return JOBQ_WAIT_CONTROL;
-    return jobq__redis_sleep(subscriber, params->wake_fd, jobq__earliest(watcher->due_ms, end_ms));
+    return jobq__redis_sleep(subscriber, params->wake_fd,
+                             jobq__earliest(watcher->wake_at_ms, end_ms));
 }
 
 /* Waits until a queue has work, the control version changes, wake_fd is readable, or end_ms. */
@@ -339,7 +347,7 @@ int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_
         return jobq__error_nomem();
     jobq__redis_read_messages(watcher->subscriber);
     /* Include overdue checks, so that the first wait_once() performs them before it sleeps. */
-    watcher->due_ms = next_check_ms(watcher, INT64_MIN);
+    watcher->wake_at_ms = next_check_ms(watcher, INT64_MIN);
     do
         rc = wait_once(store, params, end_ms);
     while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);

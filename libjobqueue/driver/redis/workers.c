@@ -31,24 +31,24 @@ static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, 
     return *row && (*row)->id.p ? *row : NULL;
 }
 
-/* Merges a description or a lease into the worker's row. Both start with the id, the lease's
- * expiry, the number of reserved jobs, the start time and the lease's length. The row gets the
- * latest expiry, the sum of the jobs and the earliest start. */
+/* Merges a description or a lease into the worker's row. Both start with the same five values. */
 static int merge_worker(rds_store *store, worker_list *list, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
-    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&iter));
-    int64_t until_ms = jobq__redis_next_bounded(&iter), started_ms, lease_ms;
+    const jobq_slice id = jobq__redis_next_string(&iter);
+    const int64_t expires_at_ms = jobq__redis_next_bounded(&iter);
+    const int64_t reserved = jobq__redis_next_bounded(&iter);
+    const int64_t started_ms = jobq__redis_next_bounded(&iter);
+    const int64_t lease_ms = jobq__redis_next_bounded(&iter);
+    jobq_worker_record *row = find_or_add_row(store, list, id);
 
     if (!row)
         return jobq__error_nomem();
-    if (until_ms > row->lease_expires_at_ms)
-        row->lease_expires_at_ms = until_ms;
-    row->reserved += jobq__redis_next_bounded(&iter);
-    started_ms = jobq__redis_next_bounded(&iter);
+
+    row->lease_expires_at_ms = jobq__max(row->lease_expires_at_ms, expires_at_ms);
+    row->reserved += reserved;
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))
         row->started_at_ms = started_ms;
-    lease_ms = jobq__redis_next_bounded(&iter);
     if (row->lease_ms == 0)
         row->lease_ms = lease_ms;
     if (!jobq__redis_has_next(&iter)) /* only list_workers.lua returns a description */
@@ -71,13 +71,18 @@ static void add_list_leases_script(const rds_visit *visit)
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, /* argc */ 0);
 }
 
-static int merge_workers(const rds_visit *visit, const rds_reply *reply)
+static int merge_workers(rds_store *store, worker_list *list, const rds_reply *reply)
 {
     int rc = 0;
 
     for (size_t i = 0; i < reply->count && rc == 0; i++)
-        rc = merge_worker(visit->store, visit->context, reply->item[i]);
+        rc = merge_worker(store, list, reply->item[i]);
     return rc;
+}
+
+static int read_leases(const rds_visit *visit, const rds_reply *reply)
+{
+    return merge_workers(visit->store, visit->context, reply);
 }
 
 /* Moves the rows to the batch in order of their start time. */
@@ -104,7 +109,7 @@ static int output_workers(worker_list *list)
 static int merge_queue_leases(rds_store *store, worker_list *list)
 {
     static const rds_visitor visitor = {
-        .add_script = add_list_leases_script, .read = merge_workers, .idempotency = RDS_IDEMPOTENT};
+        .add_script = add_list_leases_script, .read = read_leases, .idempotency = RDS_IDEMPOTENT};
     rds_names queues = {0};
     int rc = jobq__redis_read_queue_set(store, ":active_queues", &queues);
 
@@ -130,7 +135,7 @@ int jobq__redis_workers(void *store, jobq_batch *out)
         return rc;
     jobq__redis_begin_script(store, RDS_SCRIPT_LIST_WORKERS, NULL, 0, /* argc */ 0);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
-    rc = rc ? rc : merge_workers(&(rds_visit){.store = store, .context = &list}, reply);
+    rc = rc ? rc : merge_workers(store, &list, reply);
     rc = rc ? rc : merge_queue_leases(store, &list);
     return rc ? rc : output_workers(&list);
 }
