@@ -7,7 +7,8 @@
  *    has taken over, and the row lock makes the next round wait for the commit;
  * 2. pushes the jobs that the round has created;
  * 3. writes the coordinator's keys, and deletes the journal entries (job events) that it processed;
- * 4. makes the jobs ready that their limits now allow to run (admit.c).
+ * 4. moves waiting jobs between the lines for different limits (lanes.c), and makes those ready
+ *    that their limits now allow to run (admit.c).
  *
  * Other code also commits without a claim, to push jobs, change keys or leave messages for the
  * coordinator in the journal.
@@ -38,9 +39,9 @@ static int check_size(const mysql_store *store, const char *what, jobq_slice val
 /* Applies the writes that have a value. A write without one is a deletion (delete_keys). */
 static int set_keys(mysql_store *store, const jobq_kv_commit *commit)
 {
-    enum { ROW_SIZE = 3 };
+    enum { QUEUE, NAME, VALUE, ROW_SIZE };
     mysql_arg *args =
-        jobq_batch_alloc(&store->scratch, (commit->write_count + 1) * ROW_SIZE * sizeof(*args));
+        jobq_batch_alloc(&store->scratch, commit->write_count * ROW_SIZE * sizeof(*args));
     size_t count = 0;
     int rc = 0;
 
@@ -48,12 +49,15 @@ static int set_keys(mysql_store *store, const jobq_kv_commit *commit)
         return jobq__error_nomem();
     for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
         const jobq_kv *write = &commit->writes[i];
+        mysql_arg *row = args + count * ROW_SIZE;
 
-        if (write->value.p)
-            memcpy(args + count++ * ROW_SIZE,
-                   ARGS(bytes_arg(commit->queue), bytes_arg(write->key), bytes_arg(write->value)),
-                   ROW_SIZE * sizeof(*args));
         rc = check_size(store, "value", write->value);
+        if (!write->value.p)
+            continue;
+        row[QUEUE] = bytes_arg(commit->queue);
+        row[NAME] = bytes_arg(write->key);
+        row[VALUE] = bytes_arg(write->value);
+        count++;
     }
     return rc ? rc : jobq__mysql_insert_rows(store, SQL_KEYS_SET, args, ROW_SIZE, count);
 }
@@ -65,9 +69,11 @@ static int delete_keys(mysql_store *store, const jobq_kv_commit *commit)
     int rc = 0;
 
     for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
+        const bool is_last = i + 1 == commit->write_count;
+
         if (!commit->writes[i].value.p)
             names[count++] = commit->writes[i].key;
-        if (count == MYSQL_KEYS_PER_QUERY || (count > 0 && i + 1 == commit->write_count)) {
+        if (count == MYSQL_KEYS_PER_QUERY || (is_last && count > 0)) {
             rc = jobq__mysql_run(store, SQL_KEYS_DELETE,
                                  ARGS(bytes_arg(commit->queue), bytes_list_arg(names, count)));
             count = 0;
@@ -132,11 +138,9 @@ static int begin_and_release_claim(mysql_store *store, jobq_kv_commit *commit)
     return rc;
 }
 
-/* Starts the transaction of a commit that has no claim.
- *
- * One such commit needs the short idle timeout too. A round stores its messages for other queues as
- * keys, and a commit that only changes keys deletes them after their delivery. If the process froze
- * during that commit, later rounds would wait for the locks on those keys. */
+/* A commit that only changes keys gets the short idle timeout too, because later rounds may need
+ * the same keys. For example, a round stores a message for another queue under a key, and such a
+ * commit deletes that key once the message is delivered. */
 static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
 {
     const bool only_changes_keys = commit->push_count == 0 && commit->message_count == 0;
@@ -151,14 +155,15 @@ static int check_expected_key(mysql_store *store, jobq_kv_commit *commit)
 {
     const mysql_arg queue = bytes_arg(commit->queue), name = bytes_arg(commit->expected.key),
                     value = bytes_arg(commit->expected.value);
-    int rc = jobq__mysql_run(store, SQL_KEY_LOCK, ARGS(queue, name, value));
+    const int rc = jobq__mysql_run(store, SQL_KEY_LOCK, ARGS(queue, name, value));
+    int matches;
 
     if (rc < 0)
         return rc;
-    rc = jobq__mysql_select_row(store, SQL_KEY_HAS_VALUE, ARGS(queue, name, value), NULL);
-    if (rc == 0)
+    matches = jobq__mysql_select_row(store, SQL_KEY_HAS_VALUE, ARGS(queue, name, value), NULL);
+    if (matches == 0)
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
-    return rc < 0 ? rc : 0;
+    return matches < 0 ? matches : 0;
 }
 
 /* With must_fit, one job that exceeds the queue's capacity rejects the whole commit. */

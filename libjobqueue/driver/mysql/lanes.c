@@ -30,8 +30,9 @@ static int read_jobs(mysql_store *store, const mysql_call *query, jobq_peek *pee
     return jobq__sql_read_peeked_jobs(rows, peek);
 }
 
-/* Reads the first blocked jobs of up to LANES_PER_QUERY lanes, starting at peek->ranges[first]. To
- * reuse a prepared statement, the query is padded with subqueries that have LIMIT 0. */
+/* Reads the first blocked jobs of up to LANES_PER_QUERY lanes, starting at peek->ranges[first]. The
+ * query has one subquery per lane. To reuse prepared statements, their number is rounded up:
+ * 3 lanes take 4 subqueries, of which the extra one repeats the last lane with LIMIT 0. */
 static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
 {
     const size_t left = peek->range_count - first;
@@ -53,7 +54,8 @@ static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
     return read_jobs(store, &query, peek);
 }
 
-/* Reads admitted jobs that no worker has reserved yet, lowest priority first. */
+/* Reads admitted jobs that no worker has reserved yet, which the coordinator may block again,
+ * for example in favour of more urgent ones. With below_priority 2, it reads priority 0, then 1. */
 static int peek_admitted(mysql_store *store, jobq_peek *peek)
 {
     const jobq_peek_range *range = &peek->ranges[0];
@@ -64,7 +66,8 @@ static int peek_admitted(mysql_store *store, jobq_peek *peek)
                                            int_arg((int64_t)range->limit)),
                               .repeat = count};
 
-    /* The column `rank` has two values for each priority. Admitted jobs have the even one. */
+    /* Jobs are delivered in the order of the column `rank`, which has two values for each priority,
+     * such as 18 and 19. Admitted jobs have the even one, so that they go first. */
     for (size_t priority = 0; priority < count; priority++)
         ranks[priority] = jobq__sql_rank((int)priority) & ~1;
     return read_jobs(store, &query, peek);
@@ -90,12 +93,13 @@ int jobq__mysql_peek(void *handle, jobq_peek *peek)
 
 /* ---- moves ----------------------------------------------------------------------------------- */
 
-/* The parameters of SQL_JOBS_MOVE, with one element for each job: its primary key, and its new
- * available_at, JOBQ_ADMISSION_* flags and lane. go_first puts it at the front of that lane. */
+/* The parameters of SQL_JOBS_MOVE: the primary keys of the jobs, and their new values. */
 typedef struct {
-    int64_t seqs[MOVES_PER_QUERY], times[MOVES_PER_QUERY];
-    int64_t flags[MOVES_PER_QUERY], go_first[MOVES_PER_QUERY];
+    int64_t seqs[MOVES_PER_QUERY];
     jobq_slice lanes[MOVES_PER_QUERY];
+    int64_t due_times[MOVES_PER_QUERY];  /* these order the jobs within a lane */
+    int64_t admissions[MOVES_PER_QUERY]; /* JOBQ_ADMISSION_*: how the job counts against limits */
+    int64_t go_first[MOVES_PER_QUERY];   /* 1 puts the job at the front of its lane */
     size_t count;
 } move_lists;
 
@@ -107,13 +111,13 @@ static void add_move(mysql_store *store, move_lists *lists, const jobq_move *mov
 
     lists->seqs[i] = move->job->sequence;
     lists->lanes[i] = move->lane;
-    lists->times[i] = move->available_at_ms;
-    lists->flags[i] = move->admission;
+    lists->due_times[i] = move->available_at_ms;
+    lists->admissions[i] = move->admission;
     lists->go_first[i] = move->goes_first;
     if (job->admission & JOBQ_ADMISSION_ADMITTED)
         jobq__mysql_journal_end_admission(store, job);
-    /* Report the job's arrival in its new lane. jobq__mysql_journal_arrival is not used, because it
-     * may raise available_at, and a move must keep the given time. */
+    /* Report the job's arrival in its new lane. jobq__mysql_journal_arrival would also put the job
+     * at the end of the lane, but the caller has chosen its position. */
     jobq__mysql_journal_add(
         store, job->queue,
         (jobq_journal_entry){.kind = JOBQ_JOURNAL_ARRIVAL, .group = move->lane, .count = 1});
@@ -142,7 +146,7 @@ static int update_jobs(mysql_store *store, const move_lists *lists)
     const mysql_call call = {
         .sql = SQL_JOBS_MOVE,
         .args = ARGS(int_list_arg(lists->seqs, count), bytes_list_arg(lists->lanes, count),
-                     int_list_arg(lists->times, count), int_list_arg(lists->flags, count),
+                     int_list_arg(lists->due_times, count), int_list_arg(lists->admissions, count),
                      int_list_arg(lists->go_first, count)),
         .repeat = jobq__mysql_padded_length(count)};
 

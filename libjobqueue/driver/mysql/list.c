@@ -2,10 +2,13 @@
  *
  * Finds and lists jobs without reserving them.
  *
- * The query of a listing combines a SELECT clause for the form, that is, how much of each job is
- * read, with a subquery for the keys of the jobs to list (sql/queries/list_page.sql). Prepared
- * statements are cached by the address of their SQL, so every combination is a constant in
- * page_queries.
+ * The query for a page of a listing has two parts (sql/queries/list_page.sql). A subquery, such as
+ * SQL_READY_KEYS, finds the primary keys of the page's jobs. The SELECT around it reads those jobs
+ * in one of three forms. Prepared statements are cached by the address of their SQL, so every
+ * combination is a constant in page_queries.
+ *
+ * The queries take the server's start time to tell whether a reserved job's lease has expired,
+ * because a restart extends all leases.
  */
 #include <jobqueue/inspect.h>
 
@@ -16,14 +19,19 @@
 #include "driver/mysql/sql/queries/list_dead.sql.inc"
 #include "driver/mysql/sql/queries/list_page.sql.inc"
 
-/* The forms. KEYS_ONLY omits the payload, error, history and result. WITHOUT_LARGE omits only a
- * large body or result. */
-enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
+/* How much of each job is read. */
+enum {
+    WHOLE_JOBS,
+    WITHOUT_PAYLOAD, /* no payload, error, history or result */
+    WITHOUT_LARGE,   /* no body or result that is large */
+    LISTING_FORMS
+};
+
 #define PAGE_QUERY(select, keys, order) select " FROM (" keys ") page " SQL_PAGE_JOIN " " order
-#define PAGE_QUERIES(keys, order)                                 \
-    PAGE_QUERY(SQL_PAGE_SELECT, keys, order),                     \
-        PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_PAYLOAD, keys, order), \
-        PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_LARGE, keys, order)
+#define PAGE_QUERIES(keys, order)                                                 \
+    [WHOLE_JOBS] = PAGE_QUERY(SQL_PAGE_SELECT, keys, order),                      \
+    [WITHOUT_PAYLOAD] = PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_PAYLOAD, keys, order), \
+    [WITHOUT_LARGE] = PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_LARGE, keys, order)
 
 /* page_queries is indexed by job state. These further listings are numbered after the states. A
  * blocked job is one that waits for a concurrency or rate limit. */
@@ -77,7 +85,7 @@ static int choose_listing(const jobq_list_params *params)
 static int choose_form(const jobq_list_params *params)
 {
     if (params->keys_only)
-        return KEYS_ONLY;
+        return WITHOUT_PAYLOAD;
     return params->omits_large ? WITHOUT_LARGE : WHOLE_JOBS;
 }
 
@@ -95,7 +103,7 @@ static int list(mysql_store *store, void *context)
         ARGS(int_arg(store->server_start_ms), bytes_arg(params->queue),
              int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
              int_arg(after.time), int_arg(after.seq), int_arg(params->reason),
-             int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0), bytes_arg(after.lane),
+             int_arg(jobq__max(params->older_than_ms, 0)), bytes_arg(after.lane),
              bytes_arg(params->group));
 
     rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][form], args, &rows);

@@ -23,11 +23,11 @@ typedef struct {
     /* Takes the time and a limit. Returns each row's primary key, and whether the row needs a
      * journal entry. */
     const char *lock_sql;
+    /* Writes the journal entries, before the rows change. May be NULL. */
+    int (*journal)(mysql_store *store, const int64_t *seqs, size_t count);
     /* Each takes the locked keys, the time and the number of keys. */
     const char *change_sql[MAX_CHANGES];
     bool changes_jobs; /* whether the rows count towards the call's limit of jobs */
-    /* Writes the journal entries. May be NULL. */
-    int (*journal)(mysql_store *store, const int64_t *seqs, size_t count);
 } maintenance_step;
 
 static const maintenance_step promote_due = {
@@ -100,7 +100,10 @@ static int run_step(mysql_store *store, jobq_maintenance *params, const maintena
     count = lock_and_journal_rows(store, step, params->now_ms, limit, keys);
     if (count < 0)
         return count;
-    for (int i = 0; i < MAX_CHANGES && step->change_sql[i] && count > 0 && rc == 0; i++)
+    if (count == 0)
+        return jobq__mysql_commit(store);
+
+    for (int i = 0; i < MAX_CHANGES && step->change_sql[i] && rc == 0; i++)
         rc = jobq__mysql_run(store, step->change_sql[i],
                              ARGS(int_list_arg(keys, (size_t)count), now, int_arg(count)));
     rc = rc ? rc : jobq__mysql_commit(store);
@@ -150,6 +153,7 @@ static int maintain(mysql_store *store, void *context)
     if (rc < 0 || !is_due(params))
         return rc;
     rc = run_step(store, params, &promote_due);
+    /* Rescues are not allowed just after an outage, in which no worker could renew its lease. */
     if (rc == 0 && params->allow_rescue) {
         rc = jobq__mysql_rescue_expired(store, params, max_handled(params));
         rc = rc ? rc : purge_old_workers(store, params);

@@ -45,16 +45,19 @@ static bool is_replacing(const jobq_push *item)
     return item->on_duplicate == JOBQ_DUPLICATE_REPLACE && item->unique.p;
 }
 
-/* Whether the item needs checks of its own, and so cannot be part of a multi-row INSERT. */
+/* Whether the item needs checks of its own, and so cannot be part of a multi-row INSERT. Such an
+ * INSERT may take all the remaining items, so the queue must have room for that many. */
 static bool needs_single_push(const mysql_push_batch *batch, size_t index)
 {
     const jobq_push *item = &batch->items[index];
-    const bool may_not_fit = !queue_has_room(batch, item, batch->count - index);
+    const size_t remaining = batch->count - index;
+    const bool may_not_fit = !queue_has_room(batch, item, remaining);
 
     return is_replacing(item) || (batch->check_keys_first && item->unique.p) || may_not_fit;
 }
 
-/* The number of items in the INSERT that starts at `first`. */
+/* The number of items in the INSERT that starts at `first`. jobq__mysql_rows_per_insert rounds a
+ * number down to one of the sizes for which statements are prepared, such as 21 to 16. */
 static size_t chunk_size(const mysql_store *store, const mysql_push_batch *batch, size_t first)
 {
     const size_t max_rows = jobq__mysql_rows_per_insert(store, batch->count - first);
@@ -107,8 +110,8 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error)
 }
 
 /* A plain job can use a shorter INSERT. It is ready at once, has no group for limits, need not
- * report its end to a batch or chain (journaled), and has neither of the options `track` and
- * `idempotent_for` (dedup_ms). */
+ * report its end to a batch or chain (journaled), and need not be kept afterwards for its result
+ * (tracked) or to detect a repeated push (dedup_ms). */
 static bool is_plain(const jobq_push *item)
 {
     const bool is_scheduled = item->at_ms > 0 || item->delay_ms > 0;
@@ -213,7 +216,10 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
 
 /* Stores one item and sets its result, or returns a negative error code. If there are several
  * reasons to reject the item, its result is the first of these: its id exists, its unique key is in
- * use, the queue is full. */
+ * use, the queue is full.
+ *
+ * With check_keys_first, duplicates are looked up before the INSERT, which would otherwise wait for
+ * any transaction that has locked the other job. */
 static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const bool has_room = queue_has_room(batch, item, 1);
@@ -224,11 +230,13 @@ static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, j
     if (has_room && !batch->check_keys_first)
         return push_one(store, item);
 
-    item->result = JOBQ_EFULL; /* remains if the item is neither a duplicate nor inserted */
     rejected = jobq__mysql_reject_if_duplicate(store, item);
     if (rejected != 0)
-        return rejected;
-    return has_room ? push_one(store, item) : 0;
+        return rejected < 0 ? rejected : 0;
+    if (has_room)
+        return push_one(store, item);
+    item->result = JOBQ_EFULL;
+    return 0;
 }
 
 /* ---- the batch ------------------------------------------------------------------------------- */
@@ -250,12 +258,13 @@ static int reject_oversized(const mysql_store *store, const mysql_push_batch *ba
 static int store_batch(mysql_store *store, mysql_push_batch *batch)
 {
     const bool has_quotas = batch->quotas.count > 0;
+    size_t first = 0;
 
-    for (size_t first = 0, count; first < batch->count; first += count) {
+    while (first < batch->count) {
         jobq_push *items = batch->items + first;
+        size_t count = 1;
         int rc;
 
-        count = 1;
         if (job_bytes(items) > jobq__mysql_max_job_bytes(store->max_packet)) {
             rc = reject_oversized(store, batch, items);
         } else if (needs_single_push(batch, first)) {
@@ -268,6 +277,7 @@ static int store_batch(mysql_store *store, mysql_push_batch *batch)
             return rc;
         for (size_t i = 0; has_quotas && i < count; i++)
             jobq__mysql_quotas_charge(&batch->quotas, &items[i]);
+        first += count;
     }
     return has_quotas ? jobq__mysql_quotas_save(store, &batch->quotas) : 0;
 }

@@ -20,7 +20,7 @@ typedef struct {
      * application has completed the key's owner in a transaction that is still open, the INSERT
      * waits for that transaction. */
     bool check_keys_first;
-    mysql_quotas quotas;
+    mysql_quotas quotas; /* set by the push: the room left in queues with a capacity (size limit) */
 } mysql_push_batch;
 /* Stores the jobs, in the current transaction if there is one. After the operation, pass its result
  * to jobq__mysql_end_push, which frees the quotas. */
@@ -60,8 +60,8 @@ int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_roo
  * owner is already running, the new job becomes its "successor", and waits for the key. */
 
 /* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
- * the key is free. `has_capacity` says whether the queue can take another job. */
-int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity);
+ * the key is free. `has_room` says whether the queue can take another job. */
+int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_room);
 /* Passes a unique key that the current transaction has released to its successor, if any. Unless
  * next_due is NULL, lowers *next_due to the successor's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due);

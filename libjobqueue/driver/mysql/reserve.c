@@ -5,8 +5,8 @@
  * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
  * for the chosen jobs only.
  *
- * `seq` is a job's primary key, and `rank` encodes its priority. A random nonce identifies each
- * reservation.
+ * `seq` is a job's primary key, and `rank` encodes its priority. Each delivery of a job gets a
+ * random number, the nonce, which the worker must present to acknowledge the job.
  *
  * The worker's request (jobq_exchange) has three limits: `want` jobs, want_rescued rescued jobs
  * among them, and want_bytes of bodies unless that is 0. A `reservation` counts what has been taken
@@ -63,8 +63,8 @@ static bool read_job(const jobq__sql_rows *row, jobq_batch *out, jobq_record *jo
     job->tracked = row->integer(row, JOB_TRACKED);
     job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
-    /* Attachments matter here only as the progress that an earlier run has saved. `fence` counts
-     * all deliveries so far, so 0 means that there was no earlier run. */
+    /* This tells the worker that an earlier run may have saved progress (in attachments). `fence`
+     * counts all deliveries so far, so 0 means that there was no earlier run. */
     job->has_attachments = job->fence > 0 && row->integer(row, JOB_HAS_ATTACHMENTS);
     return true;
 }
@@ -134,7 +134,8 @@ static bool wants_more(const reservation *reserved)
            reserved->bytes < exchange->want_bytes;
 }
 
-/* Whether the queues are known to have no more jobs, because no limit has cut the scans short. */
+/* Whether the queues are known to have no more jobs: the worker wanted more than it got, and no
+ * limit has cut a scan short or left rows of one unused (more_ready). */
 static bool took_all_jobs(const reservation *reserved)
 {
     const bool hit_rescued_limit = reserved->status->any_rescued &&
@@ -191,7 +192,7 @@ static int choose_from_queue(mysql_store *store, reservation *reserved, chosen_j
 }
 
 /* Chooses jobs from the queues in the given order. With more than two queues, one query first finds
- * the indexes of the queues that have jobs. */
+ * the indexes of those that have jobs, which saves a round trip for each empty queue. */
 static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *chosen)
 {
     const jobq_exchange *exchange = reserved->exchange;
@@ -216,15 +217,15 @@ static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *c
 
 /* ---- reserving the chosen jobs --------------------------------------------------------------- */
 
-/* Fetches the bodies of the first BODIES_PER_QUERY jobs, or of all if there are fewer. */
-static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jobq_batch *out)
+/* Fetches the bodies of the first BODIES_PER_QUERY of the remaining jobs. */
+static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t remaining, jobq_batch *out)
 {
     enum { SEQ, BODY };
+    const size_t count = remaining < BODIES_PER_QUERY ? remaining : BODIES_PER_QUERY;
     int64_t seqs[BODIES_PER_QUERY];
     jobq__sql_rows *rows;
     int rc;
 
-    count = count < BODIES_PER_QUERY ? count : BODIES_PER_QUERY;
     for (size_t i = 0; i < count; i++)
         seqs[i] = jobq__sql_token_seq(jobs[i]->token);
     rc = jobq__mysql_select(store, SQL_BODIES_GET, ARGS(int_list_arg(seqs, count)), &rows);

@@ -29,8 +29,9 @@ static int set_job_args(mysql_store *store, const jobq_record *job, mysql_arg *r
     return rc;
 }
 
-/* Inserts the attachments of the job with primary key `seq`, and the two marker rows that always
- * enclose them (sql/schema/). There may be many large values, so each gets a new timeout. */
+/* Inserts the attachments of the job with primary key `seq`. Two boundary rows always enclose
+ * them, so that InnoDB's gap locks do not reach another job's (sql/schema/job_data.sql).
+ * There may be many large values, so each gets a new timeout. */
 static int restore_attachments(mysql_store *store, const jobq_record *job, int64_t seq)
 {
     int rc = jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD,
@@ -41,7 +42,8 @@ static int restore_attachments(mysql_store *store, const jobq_record *job, int64
         const mysql_arg row[] = {int_arg(seq), bytes_arg(item->key), bytes_arg(item->value)};
 
         jobq__mysql_restart_deadline(store);
-        rc = jobq__mysql_insert_rows(store, SQL_ATTACHMENTS_SET, row, /* row_size */ 3, 1);
+        rc = jobq__mysql_insert_rows(store, SQL_ATTACHMENTS_SET, row, /* row_size */ 3,
+                                     /* count */ 1);
     }
     return rc;
 }
@@ -51,6 +53,7 @@ static int restore_jobs(mysql_store *store, const jobq_record *jobs, size_t coun
     mysql_arg *args = jobq_batch_alloc(&store->scratch, count * ROW_SIZE * sizeof(*args));
     jobq_slice ids[JOBQ_KV_MAX_ITEMS];
     int64_t seqs[JOBQ_KV_MAX_ITEMS] = {0};
+    int found;
     int rc = args ? 0 : jobq__error_nomem();
 
     for (size_t i = 0; i < count && rc == 0; i++) {
@@ -62,12 +65,15 @@ static int restore_jobs(mysql_store *store, const jobq_record *jobs, size_t coun
         return rc;
 
     /* Attachments and expiry times refer to the primary keys that the jobs have just received. */
-    rc = jobq__mysql_select_ints(store, SQL_RESTORED_SEQS_GET, ARGS(bytes_list_arg(ids, count)),
-                                 seqs, count);
-    for (size_t i = 0; i < count && rc >= 0; i++)
+    found = jobq__mysql_select_ints(store, SQL_RESTORED_SEQS_GET, ARGS(bytes_list_arg(ids, count)),
+                                    seqs, count);
+    if (found < 0)
+        return found;
+    for (size_t i = 0; i < count && rc == 0; i++)
         if (jobs[i].has_attachments)
             rc = restore_attachments(store, &jobs[i], seqs[i]);
-    return rc < 0 ? rc : jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(int_list_arg(seqs, count)));
+    /* Schedule the deletion of the dead jobs among them that are kept for a limited time. */
+    return rc ? rc : jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(int_list_arg(seqs, count)));
 }
 
 static int restore(mysql_store *store, void *context)

@@ -24,6 +24,9 @@ static const char schema_sql[] =
 static const char view_sql[] =
 #include "driver/mysql/sql/views.sql.inc"
     ;
+
+/* The stored routines with which an application pushes or completes a job in its own transaction.
+ * begin, end and store_job are helpers of the others. */
 static const char begin_sql[] =
 #include "driver/mysql/sql/routines/begin.sql.inc"
     ;
@@ -52,7 +55,7 @@ enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 static const char *const migrations[] = {schema_sql};
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
-/* `rebuild` derives the contents of a dropped table from the jobs. */
+/* If a table was missing and has been created, its `rebuild` query refills it from the jobs. */
 static const struct {
     const char *name, *rebuild;
 } tables[MYSQL_TABLE_COUNT] = {
@@ -151,34 +154,47 @@ static int execute_if_permitted(mysql_store *store, const char *sql)
 static int create_routines(mysql_store *store)
 {
     const int has_procedures = jobq__mysql_has_procedures(store);
+    int rc;
+
+    if (has_procedures < 0)
+        return has_procedures;
     /* Clients check once per connection whether the procedures and the function exist
      * (tx_statement.c). The function is created first, so that a client that finds all procedures
      * during a migration does not miss the function. */
-    int rc = has_procedures < 0 ? has_procedures : execute_if_permitted(store, push_function_sql);
-
-    for (size_t i = 0; i < PROCEDURE_COUNT && !has_procedures && rc == 0; i++)
+    rc = execute_if_permitted(store, push_function_sql);
+    if (has_procedures)
+        return rc;
+    for (size_t i = 0; i < PROCEDURE_COUNT && rc == 0; i++)
         rc = execute_if_permitted(store, procedures[i]);
     return rc;
 }
 
-/* Creates the view for ad hoc queries, unless it exists. A view that the user cannot inspect would
- * make that user's dumps of the database fail, so the view is only kept if the user has the SHOW
- * VIEW privilege. */
-static int create_view(mysql_store *store)
+/* A view that the user has no privilege to inspect (SHOW VIEW) would make that user's dumps of the
+ * database fail. */
+static int drop_view_unless_inspectable(mysql_store *store)
 {
-    int rc = table_exists(store, "jobqueue_jobs");
+    const int exists = table_exists(store, "jobqueue_jobs");
+    int rc;
 
-    if (rc != 0)
-        return rc < 0 ? rc : 0;
-    rc = execute_if_permitted(store, view_sql);
-    rc = rc ? rc : table_exists(store, "jobqueue_jobs");
-    if (rc <= 0)
-        return rc;
+    if (exists <= 0)
+        return exists;
     rc = jobq__mysql_query_ints(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
     if (rc == 0 || !jobq__mysql_last_error_is(MYSQL_TABLE_DENIED))
         return rc;
     jobq__error_clear();
     return execute_if_permitted(store, "DROP VIEW jobqueue_jobs");
+}
+
+/* Creates the view for ad hoc queries, unless it exists. */
+static int create_view(mysql_store *store)
+{
+    const int exists = table_exists(store, "jobqueue_jobs");
+    int rc;
+
+    if (exists != 0)
+        return exists < 0 ? exists : 0;
+    rc = execute_if_permitted(store, view_sql);
+    return rc ? rc : drop_view_unless_inspectable(store);
 }
 
 /* ---- migration ------------------------------------------------------------------------------- */
@@ -242,6 +258,7 @@ static int migrate_all(mysql_store *store)
  * version is read again, because another process may have migrated since this one connected. */
 static int change_schema(mysql_store *store, int (*change)(mysql_store *))
 {
+    /* The wait for the lock may take half of the time, which leaves the rest for the change. */
     const mysql_arg timeout_s =
         int_arg(store->config->read_timeout_ms / 2 / 1000 + 1 /* never 0 */);
     struct jobq_error saved;
@@ -272,14 +289,15 @@ int jobq__mysql_create_routines(mysql_store *store)
 
 static int migrate(mysql_store *store, void *unused)
 {
+    const bool is_automatic = store->config->migrate; /* `jobqueue migrate` turns the option off */
     const int state = classify_schema(store);
 
     (void)unused;
     if (state < 0)
         return state;
-    /* Automatic migration (config->migrate) stops here if the schema is usable. An explicit
-     * migration continues, in order to recreate missing tables, routines and the view. */
-    if (state != JOBQ__SCHEMA_OUTDATED && store->config->migrate)
+    /* The automatic migration at a store's first use stops here if the schema is usable. An
+     * explicit one continues, in order to recreate missing tables, routines and the view. */
+    if (state != JOBQ__SCHEMA_OUTDATED && is_automatic)
         return 0;
     return change_schema(store, migrate_all);
 }

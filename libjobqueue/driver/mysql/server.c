@@ -48,13 +48,15 @@ int jobq__mysql_load_server_start(mysql_store *store)
 {
     jobq__sql_rows *row;
     int64_t now_ms = 0, uptime_s;
-    int rc;
+    int found, rc;
 
     if (store->server_start_ms)
         return 0;
-    rc = jobq__mysql_select_row(store, SQL_SERVER_UPTIME, NULL, &row);
-    uptime_s = rc > 0 ? row->integer(row, /* the Value column */ 1) : 0;
-    rc = rc < 0 ? rc : read_clock(store, &now_ms);
+    found = jobq__mysql_select_row(store, SQL_SERVER_UPTIME, NULL, &row);
+    if (found < 0)
+        return found;
+    uptime_s = found ? row->integer(row, /* the Value column */ 1) : 0;
+    rc = read_clock(store, &now_ms);
     if (rc < 0)
         return rc;
     /* If a clock change has made the uptime implausible, assume that the server has just
@@ -67,14 +69,14 @@ int jobq__mysql_load_server_start(mysql_store *store)
 
 /* The start time is derived from an uptime in whole seconds, so two readings can differ
  * slightly. */
-enum { START_TOLERANCE_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
+enum { START_TOLERANCE_MS = 3000 };
+enum { KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 
+/* Records the session of a broken connection, so that the next connection can kill it. That needs
+ * server_start_ms to recognize the server. It is known whenever it matters, because every call that
+ * acknowledges or reserves jobs loads it. */
 void jobq__mysql_remember_broken_session(mysql_store *store)
 {
-    /* Records the session of a broken connection, whose statement may still be executing, so that
-     * the next connection can kill it. That connection uses server_id and server_start_ms to check
-     * that it has reached the same server, so the session is not recorded if server_start_ms is
-     * unknown. Every call that acknowledges or reserves jobs loads it. */
     if (store->broken && store->session && store->server_start_ms && !store->abandoned.session) {
         store->abandoned.session = store->session;
         store->abandoned.server_id = store->server_id;

@@ -16,7 +16,8 @@
 int jobq__mysql_settle_each(mysql_store *store, jobq_settlement *const *settlements, size_t count,
                             int64_t worker, int64_t *next_due);
 
-/* Reports a settlement to the job's limits, batch or chain (settle_journal.c). */
+/* Reports a settlement to the job's limits, batch or chain (settle_journal.c). is_cancelled
+ * says that the job has a cancel request. retry_delay_ms applies only to a retry. */
 void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
                                     mysql_journal_job *job, bool is_cancelled,
                                     int64_t retry_delay_ms);
@@ -31,18 +32,21 @@ static inline bool has_new_payload(const jobq_settlement *settlement)
  * lists once for each job, so the cost grows quadratically. */
 enum { MAX_JOBS_WITH_DATA = 64 };
 
-/* An UPDATE or DELETE that collects adjacent settlements of the same kind (settle_statement.c). */
+/* Collects adjacent settlements of the same kind, so that three retries in a row, for example, take
+ * one UPDATE (settle_statement.c). Call jobq__mysql_shared_add for each, and flush at the end. */
 typedef struct {
-    const jobq_settlement *last; /* has the values that are the same for all jobs */
     size_t count;
     int64_t *seqs; /* the jobs' primary keys; the caller provides room for all settlements */
-                   /* Only for statements that store different values for each job. */
+    const jobq_settlement *last; /* supplies what all share, such as the kind and the retention */
+
+    /* The values of each job. Unused if the statement stores none, as in a DELETE. */
     jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
     jobq_slice histories[MAX_JOBS_WITH_DATA];
     int64_t delays[MAX_JOBS_WITH_DATA];
 } shared_statement;
 
-/* Adds the job `seq`, whose earlier attempts are `history`. This may execute the statement. */
+/* Adds the job `seq`, whose earlier attempts are `history`. It flushes by itself when the kind
+ * of settlement changes or the statement is full. */
 int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
                            const jobq_settlement *settlement, int64_t seq, jobq_slice history,
                            int64_t retry_delay_ms);

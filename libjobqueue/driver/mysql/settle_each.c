@@ -13,6 +13,9 @@
  * 3. Change the job's row. Similar changes are collected in a shared statement, which must be
  *    flushed before any statement that depends on them.
  * 4. Pass a released unique key to the job that waits for it.
+ *
+ * A settlement's stored_result is the handler's return value or progress. Its `result` is an
+ * output: 0 if it was applied, or JOBQ_ELEASE if the worker has lost the job.
  */
 #include <stdlib.h>
 
@@ -152,6 +155,12 @@ static int write_settlement(mysql_store *store, shared_statement *shared,
     return rc;
 }
 
+static bool releases_key(const jobq_settlement *settlement)
+{
+    return settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD ||
+           settlement->op == JOBQ_OP_FREE_KEY;
+}
+
 /* If the settlement releases the job's unique key, passes the key to the job that waits for it, its
  * successor. Lowers *next_due, the earliest time at which a job is due, to the successor's time. */
 static int pass_key_to_successor(mysql_store *store, shared_statement *shared,
@@ -162,14 +171,13 @@ static int pass_key_to_successor(mysql_store *store, shared_statement *shared,
     const bool no_wait = store->no_wait;
     int rc;
 
-    if (!key.p || (settlement->op != JOBQ_OP_DONE && settlement->op != JOBQ_OP_DEAD &&
-                   settlement->op != JOBQ_OP_FREE_KEY))
+    if (!key.p || !releases_key(settlement))
         return 0;
     job->contended_key.p = NULL;
     rc = jobq__mysql_shared_flush(store, shared); /* this job must give up the key first */
-    /* This waits for the successor's lock even with no_wait. If producers keep replacing the
-     * successor, its row is nearly always locked, and an attempt without waiting would keep
-     * failing. The wait is short, because only the library's own transactions lock the row. */
+    /* With no_wait, a statement fails on a locked row. That must not apply here: if producers keep
+     * replacing the successor, its row is nearly always locked, and every attempt would fail.
+     * The wait is short, because only the library's own transactions lock the row. */
     store->no_wait = false;
     rc = rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
     store->no_wait = no_wait;

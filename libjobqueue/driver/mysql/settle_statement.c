@@ -11,7 +11,9 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/settle_statement.sql.inc"
 
-/* Whether the settlement's statement stores values that differ from job to job. */
+/* Whether the settlement's statement stores values that differ from job to job, such as errors.
+ * A DELETE has none. Nor do STARTED (the handler has begun) and BLOCK (the job must
+ * wait for a limit). */
 static bool has_per_job_data(const jobq_settlement *settlement)
 {
     if (settlement->op == JOBQ_OP_DONE)
@@ -33,31 +35,44 @@ static const char *sql_for_settlement(const jobq_settlement *settlement)
                                                                       : queries[settlement->op];
 }
 
-/* All shared statements get the same argument list, and each uses as many arguments as it needs
- * (see `params` in settle.sql). `repeat` sizes the part of the SQL that lists per-job values. */
+/* All statements get the same arguments, and each uses those that it needs. The comments give their
+ * names in sql/queries/settle_statement.sql where those differ. */
 static int execute_shared(mysql_store *store, const shared_statement *shared)
 {
     const jobq_settlement *settlement = shared->last;
     const jobq_counters *counters = &settlement->counters;
-    const size_t count = shared->count, data_count = has_per_job_data(settlement) ? count : 0;
-    const mysql_call call = {
-        .sql = sql_for_settlement(settlement),
-        .args = ARGS(int_list_arg(shared->seqs, count), bytes_arg(settlement->group),
-                     bytes_list_arg(shared->results, data_count),
-                     bytes_list_arg(shared->errors, data_count),
-                     bytes_list_arg(shared->histories, data_count), int_arg(settlement->keep_ms),
-                     int_arg(settlement->keep_tombstone), int_arg(settlement->reason),
-                     int_list_arg(shared->delays, data_count), int_arg(counters->failures),
-                     int_arg(counters->crashes), int_arg(counters->releases),
-                     int_arg(counters->stalls), int_arg(counters->snoozes),
-                     int_arg(counters->snoozed_since_ms), int_arg(counters->snoozed_for_ms),
-                     int_arg(counters->suspensions), int_arg(settlement->awaits)),
-        .repeat = data_count ? jobq__mysql_padded_length(count) : 0};
+    const size_t data_count = has_per_job_data(settlement) ? shared->count : 0;
+    const mysql_arg seqs = int_list_arg(shared->seqs, shared->count);
+    const mysql_arg args[] = {
+        seqs,
+        bytes_arg(settlement->group), /* new_group */
+        bytes_list_arg(shared->results, data_count),
+        bytes_list_arg(shared->errors, data_count),
+        bytes_list_arg(shared->histories, data_count),
+        int_arg(settlement->keep_ms),        /* retention */
+        int_arg(settlement->keep_tombstone), /* drop_body */
+        int_arg(settlement->reason),
+        int_list_arg(shared->delays, data_count),
+        int_arg(counters->failures),
+        int_arg(counters->crashes),
+        int_arg(counters->releases),
+        int_arg(counters->stalls),
+        int_arg(counters->snoozes),
+        int_arg(counters->snoozed_since_ms),
+        int_arg(counters->snoozed_for_ms),
+        int_arg(counters->suspensions),
+        int_arg(settlement->awaits), /* keeps_awaiting */
+        {.type = ARG_END},
+    };
+    /* `repeat` is the number of placeholders in each list of per-job values. */
+    const mysql_call call = {.sql = sql_for_settlement(settlement),
+                             .args = args,
+                             .repeat = data_count ? jobq__mysql_padded_length(data_count) : 0};
     const int rc = jobq__mysql_run_call(store, &call);
 
     /* Schedule the deletion of dead jobs that are kept for a limited time. */
     if (rc == 0 && settlement->op == JOBQ_OP_DEAD && settlement->keep_ms > 0)
-        return jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
+        return jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seqs));
     return rc;
 }
 
@@ -75,11 +90,14 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
 {
     if (sql_for_settlement(a) != sql_for_settlement(b))
         return false;
+    if (a->op == JOBQ_OP_BLOCK)
+        return jobq__slice_equal(a->group, b->group);
     if (!has_per_job_data(a))
-        return a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group);
+        return true; /* the primary keys are the only parameter */
+    if (a->op != JOBQ_OP_DONE && !jobq__sql_same_counters(&a->counters, &b->counters))
+        return false;
     return a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
-           a->reason == b->reason && a->awaits == b->awaits &&
-           (a->op == JOBQ_OP_DONE || jobq__sql_same_counters(&a->counters, &b->counters));
+           a->reason == b->reason && a->awaits == b->awaits;
 }
 
 /* Adds the settlement to the shared statement. A settlement of another kind ends that statement,
@@ -90,8 +108,10 @@ int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
                            int64_t retry_delay_ms)
 {
     int rc = jobq__mysql_append_history(store, &history, settlement->history);
-    const bool is_large = (int64_t)(settlement->stored_result.n + settlement->error.n + history.n) >
-                          jobq__mysql_max_statement_bytes(store) / 2 / MAX_JOBS_WITH_DATA;
+    const size_t bytes = settlement->stored_result.n + settlement->error.n + history.n;
+    /* The jobs' data may fill half of a statement, in equal shares. */
+    const int64_t max_bytes = jobq__mysql_max_statement_bytes(store) / 2 / MAX_JOBS_WITH_DATA;
+    const bool is_large = (int64_t)bytes > max_bytes;
     size_t index;
 
     if (rc == 0 && shared->count && (is_large || !can_share(shared->last, settlement)))
@@ -108,6 +128,7 @@ int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
     shared->errors[index] = settlement->error;
     shared->histories[index] = history;
     shared->delays[index] = retry_delay_ms;
-    return is_large || index + 1 == MAX_JOBS_WITH_DATA ? jobq__mysql_shared_flush(store, shared)
-                                                       : 0;
+    if (is_large || shared->count == MAX_JOBS_WITH_DATA)
+        return jobq__mysql_shared_flush(store, shared);
+    return 0;
 }

@@ -67,6 +67,7 @@ static int settle_and_reserve(mysql_store *store, jobq_exchange *exchange, mysql
     return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
 }
 
+/* The caller keeps *one_by_one, so that a retry after a deadlock does not repeat a mismatch. */
 int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
                               bool *one_by_one)
 {
@@ -75,7 +76,7 @@ int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql
     const bool check_ready = !must_write && wants_jobs(exchange);
     int rc = jobq__mysql_read_status(store, exchange, check_ready, status);
 
-    store->reserved_count = 0;
+    store->reserved_count = 0; /* in case jobq__mysql_reserve, which sets it, is not called */
     if (rc == 0 && (must_write || status->any_ready))
         rc = settle_and_reserve(store, exchange, status, *one_by_one);
     if (rc == SETTLE_MISMATCH) {

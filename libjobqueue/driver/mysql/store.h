@@ -13,7 +13,7 @@
 #include "util/buf.h"
 #include "util/error.h"
 
-enum { MYSQL_MAX_BATCH = 1024 };
+enum { MYSQL_MAX_BATCH = 1024 }; /* the most jobs in one statement */
 
 typedef struct {
     size_t length;
@@ -23,60 +23,71 @@ typedef struct {
 /* One connection to the database, and what the driver remembers between calls. Fields that end in
  * _us are times on the monotonic clock. */
 struct mysql_store {
+    /* From the DSN. */
     const jobq_driver_config *config;
     const char *socket; /* Unix socket path; NULL for TCP */
     const char *database;
     bool tls;
 
-    /* The connection. */
-    MYSQL *db; /* NULL: not connected */
-    mysql_statement *statements;
+    /* The connection, and what is known about its server (connect.c). */
+    MYSQL *db;                   /* NULL: not connected */
+    mysql_statement *statements; /* the cache of prepared statements */
     int64_t last_used_us;
-    int64_t max_packet;      /* the server's max_allowed_packet */
-    int64_t server_start_ms; /* on the server's clock; 0 = not read yet */
-    int64_t server_id;       /* distinguishes servers behind the same address */
     int64_t session;         /* CONNECTION_ID(); 0 = unknown */
-    jobq__schema schema;     /* valid if schema_is_cached */
-    bool schema_is_cached;   /* the schema version was read on this connection */
-    bool no_wait;            /* statements fail instead of waiting for a row lock */
-    bool supports_compound;  /* compound statements (BEGIN ... END) */
-    bool supports_bulk;      /* bulk execution (client/bulk.c) */
-    bool has_routines;       /* the stored procedures exist */
-    bool use_push_function;  /* applications can push with a stored function instead of CALL */
-    /* innodb_snapshot_isolation has made a statement fail, so the next connection turns it off. */
-    bool hit_snapshot_conflict;
+    int64_t server_id;       /* distinguishes servers behind the same address */
+    int64_t server_start_ms; /* on the server's clock; 0 = not read yet */
+    int64_t max_packet;      /* the server's max_allowed_packet */
+    bool supports_compound;  /* MariaDB's compound statements (BEGIN ... END) */
+    bool supports_bulk;      /* MariaDB's execution of one statement for many rows of arguments */
+
+    /* What the database is known to contain (schema.c, tx_statement.c). */
+    jobq__schema schema; /* the version of the tables; valid if schema_is_cached */
+    bool schema_is_cached;
+    bool has_routines;      /* the stored procedures for applications; false until checked */
+    bool use_push_function; /* with has_routines: they can push with a function instead of CALL */
+
+    /* What a failed connection leaves for the next one to do. */
+    bool hit_snapshot_conflict; /* turn off innodb_snapshot_isolation, which failed a statement */
     struct {
         int64_t session; /* 0 = none */
         int64_t server_id, server_start_ms;
-    } abandoned; /* a dropped connection whose statement may still be executing */
+    } abandoned; /* kill this session, whose statement may still be executing */
 
     /* Each call of the driver is an "operation", which is attempted again after a transient error
      * (jobq__mysql_run_operation). These fields describe the current attempt. */
     int64_t deadline_us;
     jobq_batch scratch;  /* temporary memory, freed when the attempt ends */
-    size_t matched_rows; /* by the last write */
-    int64_t insert_id;   /* LAST_INSERT_ID() of the last write */
-    bool timed_out;      /* the deadline passed while waiting for the server */
-    bool broken;         /* drop the connection when the attempt ends */
-    bool should_retry;   /* the last error is transient, such as a deadlock */
     bool was_connected;  /* the connection was already open when the attempt began */
-    bool in_transaction;
-    bool has_short_timeout; /* jobq__mysql_begin_short has lowered wait_timeout */
-    /* If the connection breaks during a statement that commits, its outcome is unknown. */
-    bool in_doubt;       /* such a statement is under way */
-    bool report_unknown; /* the caller wants JOBQ_EUNKNOWN in that case */
-    jobq__buf journal;   /* job events that the commit will insert (journal.c) */
+    bool report_unknown; /* return JOBQ_EUNKNOWN if the connection breaks while in_doubt is set */
 
-    /* What a wait for jobs needs to know about the worker's last "exchange", the call that stores
-     * (settles) the outcomes of jobs and reserves new ones. */
-    size_t reserved_count;    /* by the last exchange */
-    bool contended;           /* the last exchange met jobs that others had locked */
-    int64_t poll_interval_ms; /* grows while idle */
-    int64_t last_active_us;   /* when an exchange last settled or reserved a job */
+    /* The attempt's transaction (operation.c). */
+    bool in_transaction;
+    bool has_short_timeout; /* the server will end the transaction after a few idle seconds */
+    jobq__buf journal;      /* job events that the commit will insert (journal.c) */
+
+    /* Set before executing a statement, and cleared afterwards. */
+    bool no_wait;  /* fail instead of waiting for a row lock */
+    bool in_doubt; /* the statement commits, so a lost reply leaves its outcome unknown */
+
+    /* Set by a write that succeeds. */
+    size_t matched_rows;
+    int64_t insert_id; /* LAST_INSERT_ID() */
+
+    /* Set by a failure. */
+    bool should_retry; /* the error is transient, such as a deadlock */
+    bool broken;       /* drop the connection when the attempt ends */
+    bool timed_out;    /* the deadline passed while waiting for the server */
+
+    /* Left by a worker's last "exchange", the call that stores (settles) the outcomes of jobs and
+     * reserves new ones, for the next exchange or wait for jobs (wait.c). */
+    size_t reserved_count;  /* a high count suggests a backlog */
+    bool contended;         /* it met jobs that others had locked */
+    int64_t last_active_us; /* when an exchange last settled or reserved a job */
     struct {
-        int64_t at_us;                      /* 0 = jobs may be ready */
-        uint64_t queues_hash;               /* identifies the queues that were empty */
-        int64_t due_in_ms, control_version; /* as in mysql_poll */
+        int64_t at_us;           /* 0 = jobs may be ready */
+        uint64_t queues_hash;    /* identifies the queues that were empty */
+        int64_t due_in_ms;       /* of the next delayed job; -1 = none */
+        int64_t control_version; /* a counter of pauses, restarts and cancel requests */
     } found_empty; /* the last exchange found no ready jobs, so a wait can skip its first poll */
 
     /* Which queues have a capacity, a maximum number of jobs. The database has a version number for
@@ -86,8 +97,11 @@ struct mysql_store {
         int64_t version;      /* as read when the cache was loaded */
         int64_t validated_us; /* when a push last validated the cache */
     } capacity_cache;
-    int64_t last_repair_us; /* when maintenance last looked for stuck jobs (maintain.c) */
-    int64_t compact_at_ms;  /* monotonic; when jobq__mysql_compact_all_deltas is next due */
+
+    /* The timing of periodic work. */
+    int64_t poll_interval_ms; /* between polls for jobs; grows while idle (wait.c) */
+    int64_t last_repair_us;   /* when maintenance last looked for stuck jobs (maintain.c) */
+    int64_t compact_at_ms;    /* monotonic; when to next merge the rows that track queue sizes */
 };
 
 #endif

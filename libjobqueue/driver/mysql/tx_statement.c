@@ -21,7 +21,8 @@
 static int ensure_routines(mysql_store *store, void *unused)
 {
     int64_t function_usable = 0;
-    int found = jobq__mysql_has_procedures(store), rc;
+    int found = jobq__mysql_has_procedures(store); /* 1, 0 or an error */
+    int rc;
 
     (void)unused;
     store->has_routines = false;
@@ -114,8 +115,11 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Builds the statement for whichever of params->sql, params->push and params->done is set. If the
- * caller passes an earlier result of identify() in params->database, no connection is made. */
+/* Builds the statement for whichever of these is set:
+ * - params->push: a job to push;
+ * - params->done: a job to complete;
+ * - params->sql: a query from jobq__mysql_tx_dialect, which only lacks the database name.
+ * With an earlier result of identify() in params->database, no connection is made. */
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
@@ -150,10 +154,12 @@ static int identify(void *store, jobq_database *database)
     return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, read_database, database);
 }
 
+/* The further queries that the library runs on the application's connection, for example to start a
+ * batch or send a signal (sql/queries/tx_flows.sql). */
 const jobq_tx_dialect jobq__mysql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 3306,
-    .sends_hex = true,
+    .sends_hex = true, /* binary parameters are passed as hexadecimal text */
     .identify = identify,
-    .key_get_latest = SQL_TX_KEY_GET_LATEST,
+    .key_get_latest = SQL_TX_KEY_GET_LATEST, /* a read that ignores the transaction's snapshot */
 };

@@ -23,19 +23,19 @@
 #include "driver/mysql/sql/queries/unique.sql.inc"
 #include "util/rng.h"
 
-enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
+enum { MAX_LOOKUPS = 8 };
 
+/* The owner or the successor of a unique key. */
 typedef struct {
-    int64_t seq;   /* primary key; 0 = no such job */
-    int64_t state; /* SQL_FIRST_WORKER or higher if the job is reserved */
+    int64_t seq; /* primary key; 0 = no such job */
     int64_t ready_for_ms;
-    bool has_group, has_attachments;
+    bool is_reserved, has_group, has_attachments;
     char id[JOBQ_ID_SIZE];
 } keyed_job;
 
 static bool has_started(const keyed_job *job)
 {
-    return job->state >= SQL_FIRST_WORKER || job->has_attachments;
+    return job->is_reserved || job->has_attachments;
 }
 
 /* Looks up the owner and the successor of the item's key. It locks nothing, because locks taken
@@ -43,7 +43,7 @@ static bool has_started(const keyed_job *job)
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
-    enum { SEQ, KEY_STATE, STATE, ID, HAS_GROUP, HAS_ATTACHMENTS, READY_FOR };
+    enum { SEQ, KEY_STATE, STATE_OR_WORKER, ID, HAS_GROUP, HAS_ATTACHMENTS, READY_FOR };
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_KEY_JOBS_GET,
                                       ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &rows);
@@ -52,7 +52,8 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         keyed_job *job = rows->integer(rows, KEY_STATE) == SQL_KEY_OWNER ? owner : successor;
 
         job->seq = rows->integer(rows, SEQ);
-        job->state = rows->integer(rows, STATE);
+        /* In place of a state, a reserved job has the number of its worker. */
+        job->is_reserved = rows->integer(rows, STATE_OR_WORKER) >= SQL_FIRST_WORKER;
         job->has_group = rows->integer(rows, HAS_GROUP);
         job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
         job->ready_for_ms = rows->integer(rows, READY_FOR);
@@ -70,9 +71,10 @@ static int request_retry(mysql_store *store)
 
 /* Sleeps briefly before a ready job is replaced. A replacement locks the job's row, and workers
  * skip locked rows, so a job that is replaced continuously might never be reserved. The sleep gives
- * workers a chance, and grows with the time that the job has been ready. */
+ * workers a chance, and grows over time: a job that has been ready for 80 ms gets up to 10 ms. */
 static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 {
+    enum { MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
     const int64_t max_ms = jobq__min(job->ready_for_ms / YIELD_DIVISOR, MAX_YIELD_MS);
 
     if (max_ms > 1 && !store->in_transaction)
@@ -179,14 +181,15 @@ static int lock_started_owner(mysql_store *store, int64_t seq, jobq_slice queue)
 
 /* Stores the item as a new job that waits for the key. Returns 1 if item->result is final, 0 if a
  * concurrent change requires another lookup, or an error. */
-static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_capacity)
+static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_room)
 {
     mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};
     int rc;
 
-    item->result = JOBQ_EFULL; /* unlike overwriting, adding a job needs room in the queue */
-    if (!has_capacity)
+    if (!has_room) { /* unlike overwriting, adding a job needs room in the queue */
+        item->result = JOBQ_EFULL;
         return 1;
+    }
     rc = lock_started_owner(store, owner_seq, item->queue);
     if (rc <= 0)
         return rc;
@@ -209,8 +212,10 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
 }
 
 /* Returns 1 after setting item->result, 0 if the key is free and the caller must insert the job, or
- * an error. The lookup is repeated if the jobs change before they are written. */
-int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
+ * an error. The lookup is repeated if the jobs change before they are written.
+ * With JOBQ_PUSH_REPLACED, item->key_owner is the id of the job that now has the item's payload,
+ * even if that is a successor. */
+int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_room)
 {
     int rc = 0;
 
@@ -223,7 +228,7 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
         if (successor.seq)
             rc = overwrite(store, item, &successor, SQL_SUCCESSOR_REPLACE);
         else if (has_started(&owner))
-            rc = add_successor(store, item, owner.seq, has_capacity);
+            rc = add_successor(store, item, owner.seq, has_room);
         else
             rc = overwrite(store, item, &owner, SQL_KEY_OWNER_REPLACE);
     }

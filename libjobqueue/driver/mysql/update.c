@@ -199,20 +199,14 @@ static int update_jobs(mysql_store *store, const jobq_update_params *params)
     return rc ? rc : apply_action(store, params, rows);
 }
 
-/* Applies the action, and then the new payload that an action on a single job can carry. The edit
- * comes second because it must not happen if the action is refused. */
-static int update_and_edit(mysql_store *store, void *context)
+/* Stores a job's new payload, and records the edit in the job's history. */
+static int edit_payload(mysql_store *store, jobq_slice id, const jobq_payload_edit *edit)
 {
     enum { EDITED_SEQ, EDITED_HISTORY };
-    const jobq_update_params *params = context;
-    const jobq_payload_edit *edit = &params->edit;
     jobq__sql_rows *row;
     jobq_slice history;
-    int rc = update_jobs(store, params);
+    const int rc = jobq__mysql_select(store, SQL_JOB_HISTORY_GET, ARGS(bytes_arg(id)), &row);
 
-    if (rc < 0 || !edit->body.p || params->dry_run || params->results[0] != 0)
-        return rc;
-    rc = jobq__mysql_select(store, SQL_JOB_HISTORY_GET, ARGS(bytes_arg(params->ids[0])), &row);
     if (rc < 0)
         return rc;
     if (!row->next(row))
@@ -223,6 +217,19 @@ static int update_and_edit(mysql_store *store, void *context)
     return jobq__mysql_run(store, SQL_JOB_EDIT,
                            ARGS(int_arg(row->integer(row, EDITED_SEQ)), bytes_arg(edit->header),
                                 bytes_arg(edit->body), bytes_arg(history)));
+}
+
+/* An action on a single job can come with a new payload, as in "fix the arguments and retry". The
+ * edit comes second because it must not happen if the action is refused. */
+static int update_and_edit(mysql_store *store, void *context)
+{
+    const jobq_update_params *params = context;
+    const bool has_edit = params->edit.body.p && !params->dry_run;
+    const int rc = update_jobs(store, params);
+
+    if (rc < 0 || !has_edit || params->results[0] != 0)
+        return rc;
+    return edit_payload(store, params->ids[0], &params->edit);
 }
 
 int jobq__mysql_update_jobs(void *handle, jobq_update_params *params)

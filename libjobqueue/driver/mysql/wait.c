@@ -20,7 +20,7 @@ enum {
     MAX_WAIT_MS = 1000000000,
     CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
     EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
-    RECENT_ACTIVITY_US = 100000,
+    RECENT_ACTIVITY_US = 100000,  /* for this long after a job, more jobs are likely */
     KEEP_WAITING = 100 /* a result that is distinct from JOBQ_WAIT_*, which all end the wait */
 };
 
@@ -84,13 +84,17 @@ static int poll_once(mysql_store *store, void *context)
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* Whether a queue has limits, schedules or flows that a worker must process now. */
+/* Whether a queue has limits, schedules or batches that a worker must process now. */
 static bool has_coordination_work(const jobq_exchange *exchange)
 {
-    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
-        if (exchange->status[i].flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-            (exchange->status[i].due_at_ms && exchange->status[i].due_at_ms <= exchange->now_ms))
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++) {
+        const jobq_queue_status *queue = &exchange->status[i];
+
+        if (queue->flags & JOBQ_QUEUE_HAS_RUNNABLE) /* a limit has room for a waiting job */
             return true;
+        if (queue->due_at_ms && queue->due_at_ms <= exchange->now_ms)
+            return true;
+    }
     return false;
 }
 
@@ -111,8 +115,8 @@ void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exch
 {
     const int64_t now_us = jobq__clock_mono_us();
 
-    /* A worker also checks the internal queues that hold `failed` callbacks. Finding those empty
-     * must not overwrite what the previous exchange has found out about the ordinary queues. */
+    /* Some exchanges check only the internal queues that hold `failed` callbacks.
+     * Finding those empty must not overwrite what is known about the ordinary queues. */
     if (rc == 0 && !active && exchange->queue_count > 0 &&
         jobq__queue_is_internal(exchange->queues[0]))
         return;
@@ -139,7 +143,7 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *wait)
         return false;
     if (wait->control_version && *wait->control_version != store->found_empty.control_version)
         return false;
-    if (wait->watch)
+    if (wait->watch) /* it replaces wait->queues, so there is no list to compare */
         return true;
     return store->found_empty.queues_hash ==
            (uint64_t)jobq__sql_hash_queues(wait->queues, wait->queue_count,
@@ -166,6 +170,7 @@ static int64_t schedule_next_poll(mysql_store *store, const jobq_wait *wait, int
 static int sleep_until_poll(mysql_store *store, const jobq_wait *wait, int64_t due_in_ms,
                             int64_t deadline_us)
 {
+    /* The caller can end the wait early by making wake_fd readable. */
     struct pollfd wakeup = {.fd = wait->wake_fd, .events = POLLIN};
     const int64_t next_us = schedule_next_poll(store, wait, due_in_ms, deadline_us);
     const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());

@@ -26,7 +26,7 @@ void jobq__pgsql_restart_deadline(pgsql_store *store)
 /* ---- connecting and disconnecting ------------------------------------------------------------ */
 
 /* Closes the connection, and forgets all state that depends on the session or the server:
- * notifications, prepared statements and the remembered index positions (marks). */
+ * notifications, prepared statements and the positions at which scans for jobs resume (marks). */
 void jobq__pgsql_disconnect(pgsql_store *store)
 {
     PQfinish(store->conn);
@@ -40,26 +40,28 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     jobq__pgsql_reset_marks(store);
 }
 
-/* Sets store->pooled if `listen=false` is set or a pooler is detected. A pooler invents the process
- * id in the handshake (PQbackendPID), so that differs from the real one, which the query returns.
+/* Sets store->pooled, which means that other clients may share the server session. The user can
+ * declare that with `listen=false`. Otherwise a pooler is recognized by the process id that it
+ * invents for the handshake, which differs from the real one that the query returns.
  *
- * If neither applies, no other client uses the session, so the query sets a safe search path. */
+ * If the session is not shared, the query also sets a safe search path. */
 static int init_session(pgsql_store *store)
 {
     enum { PID, BACKEND_START, COLUMNS };
+    const int handshake_pid = PQbackendPID(store->conn);
     pgsql_params args = {0};
     int64_t row[COLUMNS];
     int rc;
 
     /* The query sets the search path only if this is the session's process id. 0 never is. */
-    jobq__pgsql_add_int(&args, store->config->listen ? PQbackendPID(store->conn) : 0);
+    jobq__pgsql_add_int(&args, store->config->listen ? handshake_pid : 0);
     store->pooled = true; /* assumed until the result arrives */
     rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
     /* Identify the server process for terminate_lost_backend. Behind a pooler it also serves other
      * clients and must not be terminated, so the pid is 0. */
-    store->pid = row[PID] == PQbackendPID(store->conn) ? row[PID] : 0;
+    store->pid = row[PID] == handshake_pid ? row[PID] : 0;
     store->backend_start_us = row[BACKEND_START];
     store->pooled = !store->config->listen || store->pid == 0;
     return 0;
@@ -114,9 +116,10 @@ static int connect_store(pgsql_store *store, bool may_migrate)
     jobq__pgsql_restart_deadline(store);
     if (rc == 0)
         rc = configure(store, may_migrate);
-    if (rc < 0)
-        store->broken = true;
-    return rc < 0 ? jobq__pgsql_leave(store, rc) : 0;
+    if (rc >= 0)
+        return 0;
+    store->broken = true;
+    return jobq__pgsql_leave(store, rc);
 }
 
 /* ---- beginning and ending an operation ------------------------------------------------------- */
@@ -130,7 +133,7 @@ static bool is_connection_closed(pgsql_store *store)
     for (int i = 0; i < MAX_IDLE_READS && poll(&fd, 1, 0) > 0; i++) {
         if (!PQconsumeInput(store->conn))
             return true;
-        PQisBusy(store->conn); /* parses the input and passes a shutdown notice to on_notice */
+        PQisBusy(store->conn); /* parses the input and sets `broken` on a shutdown notice */
     }
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }

@@ -36,7 +36,8 @@ int jobq__pgsql_control(void *store, jobq_control *control)
  * callback (failure_hook). All other options are therefore read from the first. */
 int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 {
-    const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
+    const jobq_cancel_params *options = &jobs[0];
+    const int request = options->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     pgsql_params args = {0};
     pgsql_rows rows;
     int rc;
@@ -45,18 +46,18 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_slice(&args, jobs[i].id);
     /* The request to store for reserved jobs. With only_waiting, they get none and keep running. */
-    jobq__pgsql_add_int(&args, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
-    jobq__pgsql_add_int(&args, jobs->reason);
-    jobq__pgsql_add_bytes(&args, jobs->history); /* an entry for each job's history */
+    jobq__pgsql_add_int(&args, options->only_waiting ? JOBQ_CANCEL_NONE : request);
+    jobq__pgsql_add_int(&args, options->reason);    /* JOBQ_REASON_*: why the jobs are dead */
+    jobq__pgsql_add_bytes(&args, options->history); /* an entry for each job's history */
     jobq__pgsql_add_failure_hooks(&args, jobs, count);
     jobq__pgsql_add_array(&args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(&args, jobs[i].keep_ms);
-    jobq__pgsql_add_bool(&args, jobs->deletes); /* delete waiting jobs outright */
-    jobq__pgsql_add_bool(&args, jobs->skip_locked);
-    jobq__pgsql_add_bool(&args, jobs->only_reserved);
-    jobq__pgsql_add_bool(&args, jobs->withdraws); /* take back an earlier request instead */
-    jobq__pgsql_add_bool(&args, jobs->skip_with_attachments);
+    jobq__pgsql_add_bool(&args, options->deletes);       /* delete waiting jobs outright */
+    jobq__pgsql_add_bool(&args, options->skip_locked);   /* do not wait for row locks */
+    jobq__pgsql_add_bool(&args, options->only_reserved); /* spare waiting jobs */
+    jobq__pgsql_add_bool(&args, options->withdraws);     /* take back an earlier request instead */
+    jobq__pgsql_add_bool(&args, options->skip_with_attachments); /* spare saved progress */
     rc = jobq__pgsql_call(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;

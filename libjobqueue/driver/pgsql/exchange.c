@@ -88,8 +88,8 @@ static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_e
      * them. */
     jobq__pgsql_add_optional_int(args, is_listener(store), store->listener_key);
     jobq__pgsql_add_bool(args, deregister);
-    /* All idle workers are notified of a new job. If this call fetches jobs, it passes the
-     * notifications that it responds to, and the others are told that they need not (wakeup.c). */
+    /* A push notifies all idle workers, but only one needs to fetch the job. A call that fetches
+     * acknowledges those notifications, so that the other workers can stay idle (wakeup.c). */
     jobq__pgsql_take_due_wakeups(store, args, exchange->queues,
                                  exchange->want > 0 ? queue_count : 0);
     /* The started jobs, which count as crashed if the worker dies. */
@@ -148,14 +148,15 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     if (rc < 0 || reserved_any)
         return rc;
 
-    /* Nothing was reserved. Finding out why costs another query, so the caller must ask for it. */
+    /* Nothing was reserved. Telling empty queues from locked jobs costs another query, which runs
+     * only if the caller has asked for the output ready_jobs_locked. */
     if (wants_jobs && exchange->want_ready_jobs_locked)
         return check_for_locked_ready_jobs(store, exchange, queue_count);
     return rc;
 }
 
-/* A job should have at most one row in the tables ready, rescued and reserved together. If it has
- * more, reserving it again causes a unique violation. This deletes the surplus rows. */
+/* Repairs damaged queues. A job should be listed only once in the tables ready, rescued and
+ * reserved. With a surplus row, every attempt to reserve it would fail with a unique violation. */
 static int delete_surplus_rows(pgsql_store *store, const jobq_exchange *exchange)
 {
     pgsql_params args = {0};

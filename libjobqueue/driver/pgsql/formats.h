@@ -15,7 +15,10 @@ enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2, PG_ITEM_TRACKED = 4 
 
 /* A worker sends its jobs' outcomes as one flat array, with PG_FIELD_COUNT integers for each job.
  * These are the offsets within one job's part. Those without a comment are the job's retry
- * counters, which jobq_counters describes. */
+ * counters, which jobq_counters describes.
+ *
+ * Adjacent similar outcomes form a "series", which is applied with one set of statements. For
+ * example, the outcomes retry, retry, dead have PG_FIELD_ENDS_SERIES 0, 1, 1. */
 enum {
     PG_FIELD_SEQ,    /* the job's primary key */
     PG_FIELD_NONCE,  /* the random number that identifies this reservation */
@@ -34,7 +37,7 @@ enum {
     PG_FIELD_AWAITS, /* the delay ends when awaited data, such as a signal, arrives */
     PG_FIELD_SNOOZED_FOR,
     PG_FIELD_RANK,        /* the priority as a sort key */
-    PG_FIELD_ENDS_SERIES, /* the last of several similar outcomes that are applied together */
+    PG_FIELD_ENDS_SERIES, /* 1 for the last job of a series */
     PG_FIELD_COUNT
 };
 
@@ -45,7 +48,7 @@ enum {
     PG_HOOK_POSITION, /* which of the call's jobs the hook belongs to */
     PG_HOOK_VERSION,
     PG_HOOK_RANK,
-    PG_HOOK_DUE, /* see jobq__pgsql_encode_due */
+    PG_HOOK_DUE, /* 0 for now, a time if positive, or a negated delay, in milliseconds */
     PG_HOOK_NUMBER_COUNT
 };
 enum {
@@ -74,7 +77,8 @@ enum {
     PG_KV_ARRIVAL  /* a journal entry about jobs that have begun to wait for a limit */
 };
 
-/* A notification starts with one of these characters. The comments describe the rest of it. */
+/* Idle workers (listeners) wait for a NOTIFY. Its payload starts with one of these characters, and
+ * the comments describe the rest. For example, "remails" says that the queue "emails" has jobs. */
 enum {
     PG_NOTIFY_READY = 'r',        /* a queue that all its listeners should fetch from */
     PG_NOTIFY_DELAYED = 'd',      /* a queue whose next delayed job is now due earlier */

@@ -25,8 +25,9 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
 }
 
 /* An admission makes the first `count` waiting jobs of a group, such as one customer's, ready.
- * `flags` say how these jobs then count against limits. If the group has too few jobs, the server
- * writes a journal event, in which it returns the caller's opaque `mark`. */
+ * `flags` say how these jobs then count against limits. If 5 are asked for and only 3 wait, the
+ * server reports the shortfall in a journal event. It copies `mark`, a number that means something
+ * only to the coordinator, into that event. */
 static void add_admissions(pgsql_params *args, const jobq_admission *admissions, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -96,9 +97,9 @@ static int64_t required_room(const jobq_kv_commit *commit)
 static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
 {
     jobq__pgsql_add_text(args, commit->queue);
-    jobq__pgsql_add_int(args, commit->claim);
-    jobq__pgsql_add_int(args, commit->wake_at_ms);
-    jobq__pgsql_add_int(args, commit->flags);
+    jobq__pgsql_add_int(args, commit->claim);      /* 0 for a commit that holds no claim */
+    jobq__pgsql_add_int(args, commit->wake_at_ms); /* when the coordinator must next run */
+    jobq__pgsql_add_int(args, commit->flags);      /* JOBQ_QUEUE_*, such as "has a limit" */
     jobq__pgsql_add_writes(args, commit->writes, commit->write_count);
     /* The journal events to delete, and the messages to append to the journal. */
     jobq__pgsql_add_deleted_entries(args, commit);
@@ -111,7 +112,7 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     /* An optional condition: the commit is rejected if this key no longer has this value. */
     jobq__pgsql_add_bytes(args, commit->expected.key);
     jobq__pgsql_add_bytes(args, commit->expected.value);
-    jobq__pgsql_add_bool(args, commit->no_wait);
+    jobq__pgsql_add_bool(args, commit->no_wait); /* fail on a row that stays locked */
     if (commit->move_count > 0) {
         add_move_sources(args, commit->moves, commit->move_count);
         add_move_targets(args, commit->moves, commit->move_count);
@@ -145,8 +146,8 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     pgsql_rows rows;
     int rc;
 
-    /* The commit may make jobs ready. Forget what the last fetch found out about the queues, so
-     * that the next wait checks them again without a delay (wait.c). */
+    /* The commit may make jobs ready. Forget that the last fetch found the queues empty or their
+     * jobs locked, so that the next wait checks them again without a delay (wait.c). */
     store->empty_queues.found_us = 0;
     store->locked_job.is_suspected = false;
     add_commit_params(&args, commit);

@@ -152,12 +152,12 @@ static int flush_and_read_results(pgsql_store *store, PGresult **res_out)
 
 /* Reports a reply that never arrived. The server process (backend) may still be executing the
  * statement, so its pid is saved and the next connection terminates it. */
-static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
+static int handle_lost_reply(pgsql_store *store, int rc, bool report_unknown)
 {
-    bool in_doubt = is_write && store->sent;
+    bool in_doubt = report_unknown && store->sent;
 
     store->host_index++; /* the next connection starts with the next host */
-    if (store->pid) {
+    if (store->pid) {    /* 0 behind a pooler, whose backends also serve other clients */
         store->lost_pid = store->pid;
         store->lost_backend_start_us = store->backend_start_us;
     }
@@ -210,7 +210,7 @@ static int expect_success(pgsql_store *store)
     int rc = flush_and_read_results(store, &res);
 
     if (rc < 0)
-        return handle_lost_reply(store, rc, /* is_write */ false);
+        return handle_lost_reply(store, rc, /* report_unknown */ false);
     if (!is_success(res))
         rc = jobq__pgsql_server_error(store, res, /* in_doubt */ false);
     PQclear(res);
@@ -233,7 +233,7 @@ static int send_statement(pgsql_store *store, pgsql_statement *statement, const 
             return rc;
         statement->prepared = true;
     }
-    statement->used = !store->pooled;
+    statement->used = !store->pooled; /* a use behind a pooler does not count */
     store->sent = false;
     if (statement->prepared)
         queued = PQsendQueryPrepared(store->conn, name, args->count, args->values, args->lengths,
@@ -246,21 +246,21 @@ static int send_statement(pgsql_store *store, pgsql_statement *statement, const 
 
 /* Returns 0 with the result in *res_out, or an error. If `may_retry` is set, a deadlock or
  * serialization failure returns TRY_AGAIN instead. */
-static int read_statement_result(pgsql_store *store, bool is_write, bool may_retry,
+static int read_statement_result(pgsql_store *store, bool report_unknown, bool may_retry,
                                  PGresult **res_out)
 {
     PGresult *res = NULL;
     int rc = flush_and_read_results(store, &res);
 
     if (rc < 0)
-        return handle_lost_reply(store, rc, is_write);
+        return handle_lost_reply(store, rc, report_unknown);
     if (is_success(res)) {
         *res_out = res;
         return 0;
     }
     rc = may_retry && jobq__pgsql_is_transient(res)
              ? TRY_AGAIN
-             : jobq__pgsql_server_error(store, res, is_write && store->sent);
+             : jobq__pgsql_server_error(store, res, report_unknown && store->sent);
     PQclear(res);
     return rc;
 }
@@ -273,13 +273,13 @@ static void back_off(int attempt)
 }
 
 static int run_with_retries(pgsql_store *store, pgsql_statement *statement,
-                            const pgsql_params *args, bool is_write, PGresult **res_out)
+                            const pgsql_params *args, bool report_unknown, PGresult **res_out)
 {
     for (int attempt = 1;; attempt++) {
         const bool may_retry = attempt < MAX_ATTEMPTS && jobq__clock_mono_us() < store->deadline_us;
         int rc = send_statement(store, statement, args);
 
-        rc = rc ? rc : read_statement_result(store, is_write, may_retry, res_out);
+        rc = rc ? rc : read_statement_result(store, report_unknown, may_retry, res_out);
         if (rc != TRY_AGAIN)
             return rc;
         back_off(attempt);
@@ -290,7 +290,7 @@ static int run_with_retries(pgsql_store *store, pgsql_statement *statement,
 int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {
-    const bool is_write = lost_reply == PG_REPORT_UNKNOWN;
+    const bool report_unknown = lost_reply == PG_REPORT_UNKNOWN;
     pgsql_statement *statement = find_or_add_statement(store, sql);
     pgsql_params none = {0};
     int rc;
@@ -298,7 +298,7 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
     args = args ? args : &none;
     rc = statement ? finish_params(args) : jobq__error_code();
     if (rc == 0)
-        rc = run_with_retries(store, statement, args, is_write, res_out);
+        rc = run_with_retries(store, statement, args, report_unknown, res_out);
     jobq__buf_free(&args->bytes);
     return rc;
 }
@@ -324,15 +324,16 @@ int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *
 int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
                      pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
 {
-    const int rc = jobq__pgsql_enter(store);
+    int rc = jobq__pgsql_enter(store);
 
     *rows_out = jobq__pgsql_rows(NULL);
-    if (rc == 0)
-        return jobq__pgsql_leave(store,
-                                 jobq__pgsql_run(store, sql, args, lost_reply, &rows_out->res));
-    if (args)
-        jobq__buf_free(&args->bytes);
-    return rc;
+    if (rc < 0) {
+        if (args)
+            jobq__buf_free(&args->bytes);
+        return rc;
+    }
+    rc = jobq__pgsql_run(store, sql, args, lost_reply, &rows_out->res);
+    return jobq__pgsql_leave(store, rc);
 }
 
 int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,

@@ -17,15 +17,16 @@ typedef enum {
     PG_REPORT_UNKNOWN /* as JOBQ_EUNKNOWN, because the write may have been committed */
 } pgsql_lost_reply;
 
-/* Executes a query, whose `sql` must be static, and frees `args`, which may be NULL. On success the
- * caller must PQclear *res_out. */
+/* Executes a query on the open connection, between jobq__pgsql_enter and jobq__pgsql_leave. `sql`
+ * must be static, because prepared statements are cached by its address. It frees `args`, which may
+ * be NULL. On success the caller must PQclear *res_out. */
 int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out);
 /* Like jobq__pgsql_run, but reads the first `count` columns of the first row as integers. */
 int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *args,
                              pgsql_lost_reply lost_reply, int64_t *values, int count);
-/* For an operation that is a single query, these also connect if necessary, set the deadline, and
- * close a broken connection afterwards. */
+/* For an operation that is a single query, these also enter and leave: they connect if necessary,
+ * set the deadline, and close a broken connection. Free the rows with jobq__pgsql_free_rows. */
 int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
                      pgsql_lost_reply lost_reply, pgsql_rows *rows_out);
 int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,

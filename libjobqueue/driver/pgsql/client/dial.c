@@ -61,7 +61,7 @@ static int start_attempt(pgsql_store *store, attempt_list *attempts, size_t inde
     if (!*conn)
         return jobq__error_nomem();
     attempts->fds[index].events = POLLOUT;
-    PQsetErrorVerbosity(*conn, PQERRORS_VERBOSE);
+    PQsetErrorVerbosity(*conn, PQERRORS_VERBOSE); /* puts the SQLSTATE into the message */
     PQsetNoticeReceiver(*conn, on_notice, store);
     return 0;
 }
@@ -95,8 +95,8 @@ static void poll_attempts(pgsql_store *store, attempt_list *attempts, int64_t ti
 }
 
 /* Starts an attempt for a host unless it has one. Then continues all attempts until one succeeds,
- * this host's fails, or `wait_ms` has passed. Returns 0 if store->conn is now set. After an error,
- * the host's element of `conns` is NULL unless its attempt is still in progress. */
+ * this host's fails, or `wait_ms` has passed. Returns 0 if store->conn is now set. A failed attempt
+ * is closed. One that has merely had no answer stays open, although the turn returns an error. */
 static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, int64_t wait_ms)
 {
     const int rc = attempts->conns[index] ? 0 : start_attempt(store, attempts, index);
@@ -106,11 +106,11 @@ static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, i
 
     if (rc < 0)
         return rc;
-    for (; is_in_progress(attempts->conns[index]) && remaining_us > 0;
-         remaining_us = deadline_us - jobq__clock_mono_us()) {
+    while (is_in_progress(attempts->conns[index]) && remaining_us > 0) {
         poll_attempts(store, attempts, remaining_us);
         if (store->conn)
             return 0;
+        remaining_us = deadline_us - jobq__clock_mono_us();
     }
     if (!is_in_progress(attempts->conns[index]))
         return close_failed_attempt(&attempts->conns[index]);
@@ -128,19 +128,23 @@ static int take_turns(pgsql_store *store, attempt_list *attempts)
 {
     const size_t n = attempts->count;
     int64_t remaining_ms = store->connect_timeout_ms;
-    const int64_t turn_ms = jobq__min(TURN_MS, remaining_ms / (int64_t)n + 1);
+    /* With a short timeout, the turns shrink so that every host gets one. */
+    const int64_t turn_ms = jobq__min(TURN_MS, remaining_ms / (int64_t)n + 1 /* never 0 */);
+    size_t host = store->host_index % n; /* the last one used, or the next after a lost reply */
+    size_t refusals = 0;
     int rc = 0;
 
-    for (size_t i = store->host_index, refusals = 0; refusals < n && remaining_ms > 0; i++) {
-        rc = take_turn(store, attempts, i % n, jobq__min(turn_ms, remaining_ms));
+    while (refusals < n && remaining_ms > 0) {
+        rc = take_turn(store, attempts, host, jobq__min(turn_ms, remaining_ms));
         if (rc == 0)
             break;
-        if (attempts->conns[i % n]) { /* the host has not answered yet */
+        if (is_in_progress(attempts->conns[host])) {
             refusals = 0;
             remaining_ms -= turn_ms;
         } else {
             refusals++;
         }
+        host = (host + 1) % n;
     }
     for (size_t i = 0; i < n; i++)
         PQfinish(attempts->conns[i]);

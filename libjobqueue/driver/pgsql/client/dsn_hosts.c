@@ -26,11 +26,13 @@ bool jobq__pgsql_has_multiple_hosts(const jobq_driver_config *config)
     return strchr(host_list(config), ',') != NULL;
 }
 
+/* Returns how many connection attempts the driver makes. With ?hostaddr=, a list of IP addresses,
+ * it makes only one, and leaves it to libpq to pair the addresses with the hosts. */
 size_t jobq__pgsql_count_hosts(const jobq_driver_config *config)
 {
     size_t n = 1;
 
-    if (jobq__dsn_option(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
+    if (jobq__dsn_option(config, "hostaddr"))
         return 1;
     for (const char *p = host_list(config); *p; p++)
         n += *p == ',';
@@ -63,6 +65,8 @@ static void parse_endpoint(const char *item, size_t length, pgsql_endpoint *out)
         snprintf(out->port, sizeof(out->port), "%.*s", (int)(end - colon - 1), colon + 1);
 }
 
+/* Finds the host and port for attempt number `index`. The port is the first of these that exists:
+ * the item of ?port=, the port in the host's item, or config->port. */
 void jobq__pgsql_get_endpoint(const jobq_driver_config *config, size_t index, pgsql_endpoint *out)
 {
     const char *ports = jobq__dsn_option(config, "port");
@@ -71,11 +75,14 @@ void jobq__pgsql_get_endpoint(const jobq_driver_config *config, size_t index, pg
     memset(out, 0, sizeof(*out));
     if (config->port && !ports)
         snprintf(out->port, sizeof(out->port), "%d", config->port);
+
+    /* A single attempt needs no splitting. libpq gets ?port= along with the other options. */
     if (jobq__pgsql_count_hosts(config) == 1) {
         snprintf(out->host, sizeof(out->host), "%s", host_list(config));
         return;
     }
-    if (jobq__dsn_option(config, "host"))
+
+    if (jobq__dsn_option(config, "host")) /* its items have no ports */
         snprintf(out->host, sizeof(out->host), "%.*s", (int)host.n, (const char *)host.p);
     else
         parse_endpoint(host.p, host.n, out);

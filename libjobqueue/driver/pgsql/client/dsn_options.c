@@ -133,12 +133,15 @@ static bool has_libpq_ca(const jobq_driver_config *config)
 static void add_tls_options(option_list *list, const jobq_driver_config *config)
 {
     const char *sslmode = required_sslmode(config);
+    const bool verifies = sslmode && strcmp(sslmode, "require") != 0;
+    const bool asked_to_verify = config->verify && config->verify_explicit;
 
     add_option(list, "sslmode", sslmode);
     /* Omit `ca` with sslmode=require, which is meant to skip verification. Given a root
      * certificate, libpq would verify the chain even in that mode. */
-    add_option(list, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
-    if (config->verify && config->verify_explicit && !config->ca && !has_libpq_ca(config))
+    if (config->ca && verifies)
+        add_option(list, "sslrootcert", config->ca);
+    else if (!config->ca && asked_to_verify && !has_libpq_ca(config))
         add_option(list, "sslrootcert", jobq__system_ca_file());
     add_option(list, "sslcert", config->cert);
     add_option(list, "sslkey", config->key);
@@ -155,15 +158,19 @@ static void add_all_options(option_list *list, const jobq_driver_config *config,
     add_option(list, "keepalives_interval", multiple_hosts ? "1" : "10");
     add_option(list, "keepalives_count", "3");
     /* On macOS, looking for Kerberos credentials crashes a process that has been forked. */
-    add_option(list, "gssencmode", JOBQ__LINUX || getenv("PGGSSENCMODE") ? NULL : "disable");
+    if (!JOBQ__LINUX && !getenv("PGGSSENCMODE"))
+        add_option(list, "gssencmode", "disable");
     add_option(list, "user", config->user.n ? config->user.p : NULL);
     add_option(list, "password", config->password.p);
     if (path && path[0] == '/') /* postgresql:///name */
         path++;
     add_option(list, "dbname", path && path[0] ? path : NULL);
     add_option(list, "target_session_attrs", multiple_hosts ? "read-write" : NULL);
+
+    /* The DSN's libpq options override those above, and are overridden by those below. */
     for (size_t i = 0; i < config->extra_count; i++)
         add_option(list, config->extra[i].name, config->extra[i].value);
+
     add_option(list, "host", host[0] ? host : NULL);
     add_option(list, "port", port[0] ? port : NULL);
     add_tls_options(list, config);

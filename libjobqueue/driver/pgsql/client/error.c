@@ -139,8 +139,11 @@ int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt)
 
 /* ---- connecting ------------------------------------------------------------------------------ */
 
-/* Connection errors have no SQLSTATE field, so parse it from the verbose message, as in "FATAL:
- * 28P01: ...". Returns the rest of the message, or NULL. */
+/* Connection errors have no SQLSTATE field, so this finds it in libpq's verbose message:
+ *
+ *     connection to server at "db" failed: FATAL:  28P01: password authentication failed
+ *
+ * Returns the text after the SQLSTATE, or NULL if there is none. */
 static const char *find_state(const char *message, char state[6])
 {
     const char *p = message;
@@ -156,15 +159,13 @@ static const char *find_state(const char *message, char state[6])
     return NULL;
 }
 
-/* Reports an error from libpq itself as one line. A missing password and an invalid option value
- * (the message starts with "invalid") are fatal. */
-static int client_error(const char *message, bool needs_password)
+/* Copies a message as one line, and returns its length. For example, "refused\n\tIs it running?\n"
+ * becomes "refused. Is it running?". */
+static size_t join_lines(const char *message, char *line, size_t size)
 {
-    bool fatal = needs_password || strncmp(message, "invalid ", 8) == 0;
-    char line[512];
     size_t n = 0;
 
-    for (; *message && n < sizeof(line) - 1; message++) {
+    for (; *message && n < size - 1; message++) {
         if (*message != '\n' && *message != '\t') {
             line[n++] = *message;
         } else if (n && line[n - 1] != ' ') {
@@ -176,6 +177,17 @@ static int client_error(const char *message, bool needs_password)
     }
     while (n > 0 && line[n - 1] == ' ')
         n--;
+    return n;
+}
+
+/* Reports an error from libpq itself. A missing password and an invalid option value (the message
+ * starts with "invalid") are fatal. */
+static int client_error(const char *message, bool needs_password)
+{
+    const bool fatal = needs_password || strncmp(message, "invalid ", 8) == 0;
+    char line[512];
+    const size_t n = join_lines(message, line, sizeof(line));
+
     return jobq__error_set_driver(fatal ? JOBQ_ECONF : JOBQ_ECONNECT,
                                   fatal ? JOBQ__FATAL : JOBQ__RETRYABLE, "postgresql", 0,
                                   "postgresql: %.*s", (int)n, line);
@@ -188,6 +200,8 @@ int jobq__pgsql_dial_error(const char *message, bool needs_password)
 {
     char state[6] = "";
     const char *server_message = find_state(message, state);
+    /* The server names a missing CONNECT privilege only in the details. */
+    const char *remedy = strstr(message, "CONNECT") ? ": grant the role CONNECT" : "";
     size_t n = strcspn(server_message ? server_message : message, "\n");
 
     if (!server_message)
@@ -195,7 +209,7 @@ int jobq__pgsql_dial_error(const char *message, bool needs_password)
     if (error_map[find_mapping(state)].flags & JOBQ__FATAL)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", encode_state(state),
                                       "postgresql: %.*s (%s)%s", (int)n, server_message, state,
-                                      strstr(message, "CONNECT") ? ": grant the role CONNECT" : "");
+                                      remedy);
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", encode_state(state),
                                   "postgresql: %.*s (%s)", (int)n, server_message, state);
 }

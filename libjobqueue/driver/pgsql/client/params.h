@@ -25,14 +25,18 @@ enum {
     PG_INT8_ARRAY = 1016,
 };
 
-/* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
 enum { PG_MAX_PARAMS = 41 }; /* the largest query, restore_jobs, has this many */
+
+/* Zero-initialise this, and add the parameters in the order of the query's `-- params:` line in
+ * ../sql/queries/. */
 typedef struct {
-    jobq__buf bytes;
+    jobq__buf bytes; /* the encoded values, one after another */
     int count;
     Oid types[PG_MAX_PARAMS];
-    size_t offsets[PG_MAX_PARAMS];
-    int lengths[PG_MAX_PARAMS]; /* -1 = NULL */
+    size_t offsets[PG_MAX_PARAMS]; /* in `bytes` */
+    int lengths[PG_MAX_PARAMS];    /* -1 = NULL */
+
+    /* Filled in for libpq when the query is executed. */
     const char *values[PG_MAX_PARAMS];
     int formats[PG_MAX_PARAMS];
 } pgsql_params;
