@@ -219,8 +219,11 @@ class RetryAfter extends QueueException
     {
         parent::__construct($message, 0, $previous);
         $this->errorCode = 'retry_after';
-        $this->seconds =
-            $seconds instanceof \DateInterval ? (float) date_create('@0')->add($seconds)->format('U.u') : $seconds;
+        if ($seconds instanceof \DateInterval) {
+            $unixEpoch = date_create('@0');
+            $seconds = (float) $unixEpoch->add($seconds)->format('U.u');
+        }
+        $this->seconds = $seconds;
     }
 }
 
@@ -471,7 +474,8 @@ final class Secret implements \Stringable
 
     public static function of(#[\SensitiveParameter] string $secret): Secret
     {
-        $id = array_key_first($keys = self::keysById());
+        $keys = self::keysById();
+        $id = array_key_first($keys);
         $nonce = random_bytes(self::NONCE_BYTES);
         $data = openssl_encrypt($secret, self::CIPHER, $keys[$id], OPENSSL_RAW_DATA, $nonce, $tag, "jq1.$id.");
 
@@ -511,6 +515,7 @@ final class Secret implements \Stringable
     {
         $list = self::$keys ?? (($_SERVER + $_ENV)['JOBQUEUE_KEYS'] ?? (string) getenv('JOBQUEUE_KEYS'));
         $keys = [];
+        // An empty list counts as one empty key, so that it gets the error below.
         foreach (preg_split('/[,\s]+/', $list, flags: PREG_SPLIT_NO_EMPTY) ?: [''] as $text) {
             $key = (string) base64_decode($text, true);
             if (strlen($key) !== self::KEY_BYTES) {

@@ -119,6 +119,9 @@ final class JobLogHandler extends AbstractProcessingHandler
     /**
      * Returns the record as the first of the handlers would write it, or null if none is known to write it.
      *
+     * An AbstractProcessingHandler writes what its formatter returns, and a known wrapper is searched recursively. Any
+     * other handler is opaque: it may forward the record to one that redacts it, so it counts only if $copiesForwarded.
+     *
      * @param array<HandlerInterface> $handlers
      * @param string|null $opaqueHandler receives the class of a handler whose output is unknown
      */
@@ -135,17 +138,9 @@ final class JobLogHandler extends AbstractProcessingHandler
                     $processed = $processor($processed);
                 }
             }
-            if ($handler instanceof GroupHandler) {
-                // Monolog has no getter for a group's members.
-                /** @var array<HandlerInterface> $members */
-                $members = (new \ReflectionProperty($handler, 'handlers'))->getValue($handler);
-                $line = $this->format($members, $processed, $opaqueHandler);
-            } elseif (
-                $handler instanceof FingersCrossedHandler ||
-                $handler instanceof FilterHandler ||
-                $handler instanceof SamplingHandler
-            ) {
-                $line = $this->format([$handler->getHandler($processed)], $processed, $opaqueHandler);
+            $innerHandlers = self::handlersInside($handler, $processed);
+            if ($innerHandlers !== null) {
+                $line = $this->format($innerHandlers, $processed, $opaqueHandler);
             } elseif (
                 $handler instanceof AbstractProcessingHandler ||
                 ($this->copiesForwarded && $handler instanceof FormattableHandlerInterface)
@@ -160,6 +155,27 @@ final class JobLogHandler extends AbstractProcessingHandler
             if (is_string($line)) {
                 return rtrim($line);
             }
+        }
+
+        return null;
+    }
+
+    /** @return array<HandlerInterface>|null those to which a known wrapper passes the record, or else null */
+    private static function handlersInside(HandlerInterface $handler, LogRecord $record): ?array
+    {
+        if ($handler instanceof GroupHandler) {
+            // Monolog has no getter for a group's members.
+            /** @var array<HandlerInterface> $members */
+            $members = (new \ReflectionProperty($handler, 'handlers'))->getValue($handler);
+
+            return $members;
+        }
+        if (
+            $handler instanceof FingersCrossedHandler ||
+            $handler instanceof FilterHandler ||
+            $handler instanceof SamplingHandler
+        ) {
+            return [$handler->getHandler($record)];
         }
 
         return null;

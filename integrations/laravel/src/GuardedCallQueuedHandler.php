@@ -48,7 +48,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     private static function guardedBus(Dispatcher $bus, TransactionGuard $transactions, Job $job): object
     {
         return new class ($bus, $transactions, $job) {
-            /** Set by dispatchThroughMiddleware(), because the locks are known only once the job is unserialized. */
+            /** The WithoutOverlapping locks of a job with steps. dispatchThroughMiddleware() sets them. */
             public ?OverlapLocks $locks = null;
 
             public function __construct(
@@ -87,7 +87,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         $command = $this->restoreCommand($data, $arguments);
         Arguments::maskSensitive($this->job->native(), $command);
-        // If the job was moved out of its chain's queue, the rest of the chain follows it.
+        // If an operator has moved the job from its chain's queue to another, the rest of the chain follows it.
         if (isset($command->chainQueue, $command->queue) && $command->chainQueue === $command->queue) {
             $command->chainQueue = $command->queue = $this->job->getQueue();
         }
@@ -134,7 +134,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         return $command;
     }
 
-    /** deleteWhenMissingModels must not discard a job that has done a part of its work. */
+    /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */
     protected function handleModelNotFound(JobContract $job, $e, ...$arguments)
     {
         return $this->job->hasStoredSteps()
@@ -149,7 +149,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         $this->dispatcher->locks?->releaseAbandoned();
 
         // If a middleware skipped a job that has done half of its steps, Laravel would take the job for successful.
-        // This pipeline runs the middleware of such a job instead. It is null for all other jobs.
+        // This pipeline postpones or fails such a job instead. It is null for a job without stored steps or middleware.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
         $result = JobOptions::inheriting(
             $this->inheritanceOfBatchJobs($command),
@@ -186,6 +186,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
             return ['afterBatch' => $inheritance] + $inheritance;
         }
 
+        // `batchId` is not inherited. It keeps the jobs that $command dispatches outside its batch from inheriting.
         return isset($command->batchId) ? ['batchId' => $command->batchId] + Inheritance::from($this->job) : [];
     }
 

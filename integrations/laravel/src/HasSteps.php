@@ -47,16 +47,18 @@ trait HasSteps
     }
 
     /**
-     * Records a dispatch and returns its id.
+     * Returns the id of a dispatch. The driver calls this before the push to get an id, and again with the result.
      *
      * @internal
-     * @param string|null $storedId the id that the store has reported, which is that of another job if this one was a
-     *     duplicate
+     * @param string|null $storedId the id that the push has returned. For a duplicate, that is the existing job's.
      */
     public function assignJobId(?string $storedId = null): string
     {
-        $unusedId = $this->jobqueueIdIsUsed ? null : $this->jobqueueId;
-        $this->jobqueueId = $storedId ?? ($unusedId ?? (string) Str::uuid());
+        if ($storedId !== null) {
+            $this->jobqueueId = $storedId;
+        } elseif ($this->jobqueueId === null || $this->jobqueueIdIsUsed) {
+            $this->jobqueueId = (string) Str::uuid();
+        }
         $this->jobqueueIdIsUsed = true;
 
         return $this->jobqueueId;
@@ -84,15 +86,15 @@ trait HasSteps
     ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
+        // The undo finds the step's result in Step::$result, so that has to be unpacked too.
         $undo = UndoStep::wrap($undo, static fn($result) => StepValue::unpack($name, $result));
-        $runner = StepRunner::of($this);
 
-        return StepValue::unpack(
-            $name,
-            $runner
-                ? $runner->step($name, $run, $tries, $backoff, $timeout, $undo)
-                : InPlaceSteps::of($this->job)->step($name, $run, $undo),
-        );
+        $runner = StepRunner::of($this); // null without a jobqueue worker
+        $packed = $runner
+            ? $runner->step($name, $run, $tries, $backoff, $timeout, $undo)
+            : InPlaceSteps::of($this->job)->step($name, $run, $undo);
+
+        return StepValue::unpack($name, $packed);
     }
 
     /** Marks a point of no return: the steps so far are never undone. */
@@ -174,12 +176,10 @@ trait HasSteps
             );
         }
 
-        return $this->callAll(
-            $name,
-            [is_object($job) ? $job : [$job, $payload, ...$options]],
-            $within,
-            UndoStep::wrap($undo, static fn(array $results) => $results[0]),
-        )[0];
+        $child = is_object($job) ? $job : [$job, $payload, ...$options];
+        $undoWithSingleResult = UndoStep::wrap($undo, static fn(array $results) => $results[0]);
+
+        return $this->callAll($name, [$child], $within, $undoWithSingleResult)[0];
     }
 
     /**
@@ -195,7 +195,7 @@ trait HasSteps
         \DateTimeInterface|\DateInterval|int|float|null $within = null,
         ?callable $undo = null,
     ): array {
-        $parent = StepRunner::of($this);
+        $runner = StepRunner::of($this);
         $children = $isLaravel = [];
         foreach ($jobs as $key => $job) {
             if (isset($children[$key])) {
@@ -203,19 +203,22 @@ trait HasSteps
                     "Step [$name]: the key [$key] occurs twice. Each child job needs its own key.",
                 );
             }
-            // A worker needs the child in the form in which it is pushed. Without one, $parent is null.
-            $children[$key] = $parent?->child($name, $job) ?? $job;
+            // A worker needs the child in the form in which it is pushed.
+            $children[$key] = $runner ? $runner->child($name, $job) : $job;
             $isLaravel[$key] = is_object($job);
         }
+
+        // Only Laravel's jobs pack their results. A named job returns plain data.
         $unpack = static fn(array $results) => collect($results)
             ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($name, $value) : $value)
             ->all();
         $undo = UndoStep::wrap($undo, $unpack);
         try {
-            return $unpack(
-                $parent?->callAll($name, $children, Job::toSeconds($within), $undo) ??
-                    InPlaceSteps::of($this->job)->callAll($name, $children, $undo),
-            );
+            $results = $runner
+                ? $runner->callAll($name, $children, Job::toSeconds($within), $undo)
+                : InPlaceSteps::of($this->job)->callAll($name, $children, $undo);
+
+            return $unpack($results);
         } catch (ChildFailed $e) {
             $e->results = $unpack($e->results);
 

@@ -20,8 +20,12 @@ use JobQueue\Internal\QueueInternals;
  * Keeps deployment scripts and health checks that call Horizon's commands working after a switch to jobqueue, whose
  * worker pools correspond to Horizon's supervisors.
  *
- * Horizon is replaced if the connections of all its supervisors use the jobqueue driver. Its commands then act on the
- * pools, or fail. Otherwise it still has jobs to run, and its commands say that they do not cover the pools.
+ * The setting `replaces` switches existing connections, such as "redis", to jobqueue. What happens depends on how many
+ * of Horizon's supervisors have such a connection:
+ *
+ * - All: Horizon is replaced. Its commands act on the pools, or fail and name the command to use instead.
+ * - Some: `artisan horizon` fails, because it cannot run those. Other commands warn that they do not cover the pools.
+ * - None, but the default connection uses jobqueue: both run side by side, and Horizon's commands only warn.
  *
  * @internal
  */
@@ -128,27 +132,35 @@ final class Horizon
     /** Implements horizon:status. It keeps Horizon's exit statuses and first sentence, which health checks rely on. */
     private function status(Command $command): int
     {
-        // This gets one boolean for each queue of each running pool. poolName('') is the prefix of this application's
-        // pools.
-        $paused = [];
-        foreach (Queue::all($this->app) as $driver) {
-            foreach ($driver->native()->workers() as $worker) {
-                if (str_starts_with((string) $worker['name'], $driver->poolName(''))) {
-                    foreach ($worker['queues'] as $queue) {
-                        $paused[] =
-                            $worker['state'] === 'paused' || QueueInternals::isPaused($driver->native(), $queue);
-                    }
-                }
-            }
-        }
-        [$state, $status] = match (true) {
-            $paused === [] => ['inactive', 2],
-            !in_array(false, $paused, true) => ['paused', 1],
-            default => ['running', 0],
+        $queueStates = $this->statesOfServedQueues();
+        [$state, $exitStatus] = match (true) {
+            in_array('running', $queueStates, true) => ['running', 0],
+            in_array('paused', $queueStates, true) => ['paused', 1],
+            default => ['inactive', 2],
         };
         $command->line("Horizon is $state. This is the status of jobqueue's pools, which have replaced it.");
 
-        return $status;
+        return $exitStatus;
+    }
+
+    /** @return list<string> "running" or "paused" for each queue of each live pool of this application */
+    private function statesOfServedQueues(): array
+    {
+        $states = [];
+        foreach (Queue::all($this->app) as $driver) {
+            $applicationPrefix = $driver->poolName('');
+            foreach ($driver->native()->workers() as $pool) {
+                if (!str_starts_with((string) $pool['name'], $applicationPrefix)) {
+                    continue;
+                }
+                foreach ($pool['queues'] as $queue) {
+                    $isPaused = $pool['state'] === 'paused' || QueueInternals::isPaused($driver->native(), $queue);
+                    $states[] = $isPaused ? 'paused' : 'running';
+                }
+            }
+        }
+
+        return $states;
     }
 
     /**

@@ -60,6 +60,8 @@ final class Job extends Base implements JobContract
     /** The field beside it that holds the queue in which the job failed. The dead job may be moved later. */
     public const DEAD_QUEUE_FIELD = 'jobqueueDeadQueue';
 
+    // ---- Set by the worker and its listeners during an attempt ------------------------------------------------------
+
     /** @internal What handle() has returned, if a parent job waits for that in HasSteps::call(). */
     public mixed $result = null;
 
@@ -78,7 +80,7 @@ final class Job extends Base implements JobContract
     /** @internal The timeout that is being reported, with the stack trace of the place where the job was. */
     public ?TimeoutExceededException $timeoutError = null;
 
-    /** @internal Called when Laravel has decided to run the job. */
+    /** @internal Called at the start of fire(). WorkCommand prints the line RUNNING of a retry from it. */
     public ?\Closure $onFire = null;
 
     /**
@@ -87,8 +89,7 @@ final class Job extends Base implements JobContract
      */
     public ?ResumedJobPipeline $middlewareInProgress = null;
 
-    private readonly int $reservedAtNs;
-    private readonly TransactionGuard $transactions;
+    // ---- How far this run has got. Laravel's $deleted, $released and $failed say only what was requested. -----------
 
     /** Whether fire() has started the job. Laravel may also fail a job without running it. */
     private bool $fired = false;
@@ -108,6 +109,10 @@ final class Job extends Base implements JobContract
     /** Set by failWithoutUndo() for delete(), which Laravel's fail() calls without arguments. */
     private ?PermanentFailure $failure = null;
 
+    // ---- Set once ---------------------------------------------------------------------------------------------------
+
+    private readonly int $reservedAtNs;
+    private readonly TransactionGuard $transactions;
     private ?array $decodedPayload = null;
 
     /** Null until the job uses a step. */
@@ -172,12 +177,13 @@ final class Job extends Base implements JobContract
             try {
                 $this->untilSuspended(fn() => parent::fire(...$arguments));
             } finally {
+                // delete() makes this check for other jobs, but ignores a suspended one.
                 if ($this->isSuspended()) {
                     $this->checkUndos();
                 }
             }
             $this->checkTransactions();
-            // A delete() inside a transaction may not have reached the store yet.
+            // A delete() inside a transaction may only have set this flag. Repeat it, now that none is open.
             if ($this->deleted) {
                 $this->delete();
             }
@@ -272,6 +278,7 @@ final class Job extends Base implements JobContract
         parent::delete(...$arguments);
         if ($this->isInTransaction()) {
             $this->container->make('db.transactions')->addCallback(function (): void {
+                // One transaction has committed, but another database connection may still have one open.
                 if (!$this->isInTransaction()) {
                     $this->delete();
                 }
@@ -430,7 +437,7 @@ final class Job extends Base implements JobContract
         if ($this->stepTimer?->isInStep()) {
             $this->thrown = new JobTimeout("{$this->resolveName()} has timed out.");
             $this->abandon();
-            $this->suspended = true;
+            $this->suspended = true; // The job is back in the store, so any later fail() or release() is ignored.
         } elseif (!$this->inPool && (Worker::$killOnTimeout ?? true)) {
             // queue:work is about to kill itself, which the store would take for a crash.
             $this->thrown = TimeoutExceededException::forJob($this);
@@ -504,10 +511,11 @@ final class Job extends Base implements JobContract
         if ($failure->isCancellation && $this->settleIfAnotherRunReports($failure->error)) {
             return;
         }
-        if ($this->isCausedByEarlierAttempt($failure->error) && !$this->standsForPreviousAttempt) {
-            $failure->addLastError();
+        $hadNoTriesLeft = $this->isCausedByEarlierAttempt($failure->error) && !$this->standsForPreviousAttempt;
+        if ($hadNoTriesLeft) {
+            $failure->addLastError(); // "Attempted too many times" would not tell that the last attempt crashed.
         }
-        $failure->noteExternalRecord();
+        $failure->noteExternalRecord(); // Erasing a user's jobs has to know that failed_jobs has copies.
         if (!$this->fired && !$this->failed) {
             $this->deleteStaleFailedRow(); // For a job that has run, fireGuarded() has done this.
         }
@@ -543,6 +551,7 @@ final class Job extends Base implements JobContract
     /**
      * Whether the failed job must stay in the store although a failed-job driver of Laravel records it too.
      *
+     * - keepsJobInStore(): a cancelled job gets no row in failed_jobs, and FailedJobTable keeps each job's history.
      * - Deleting a child job, which has a flowId, would tell its parent that it has succeeded.
      * - A job with steps needs their stored results when it is retried.
      */
@@ -579,7 +588,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline.
+     * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline. A job that an operator has
+     * retried gets a new one from RetryDeadline, because that in its payload may be long past.
      *
      * @internal
      */
@@ -629,7 +639,8 @@ final class Job extends Base implements JobContract
         if (!$this->failed || !$this->decodedPayload) {
             return (string) Payload::envelopeOf($this->native);
         }
-        $fields = $this->decodedPayload + [Payload::ARGUMENTS_FIELD => $this->native->payload['$arguments'] ?? []];
+        $namedArguments = $this->native->payload['$arguments'] ?? []; // The "$" is part of the key; see Payload.
+        $fields = $this->decodedPayload + [Payload::ARGUMENTS_FIELD => $namedArguments];
         if ($this->needsDeadJob()) {
             $fields[self::DEAD_ID_FIELD] = $this->native->id;
             $fields[self::DEAD_QUEUE_FIELD] = $this->queue;

@@ -76,8 +76,8 @@ final class JobArguments
     public static bool $continuesHiddenChain = false;
 
     /**
-     * Returns the job's arguments by name. The extension's Arguments::of() picks the values that are simple enough to
-     * show, and calls toPlainValue() for objects that it does not know.
+     * Returns the job's arguments by name. The extension's Arguments::of($source, $namesToOmit, $converter) keeps the
+     * values that are simple enough to show, and calls toPlainValue() for objects that it does not know.
      */
     public static function of(object $job): array
     {
@@ -124,13 +124,20 @@ final class JobArguments
         foreach ($received as $key => $value) {
             $values += match (true) {
                 $value instanceof Model => [lcfirst(class_basename($value)) => $value],
-                // An object such as a date or an enum is one argument. Any other contributes its properties.
-                is_object($value) => Arguments::of([$key => $value], [], self::$converter) ?: self::ofObject($value),
+                is_object($value) => self::ofReceivedObject($key, $value),
                 default => [$key => $value],
             };
         }
 
         return $values;
+    }
+
+    /** An object that can be shown as one value, such as a date, is one argument. Any other gives its properties. */
+    private static function ofReceivedObject(int|string $key, object $object): array
+    {
+        $asOneArgument = Arguments::of([$key => $object], [], self::$converter);
+
+        return $asOneArgument ?: self::ofObject($object);
     }
 
     /** Returns the recipient and the notification's properties. Laravel queues a separate job for each recipient. */

@@ -24,9 +24,11 @@ use JobQueue\Laravel\Attributes\Unique;
 
 /**
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
- * priority, group, tags, and the attributes Unique and Debounce. Queue adds them to the payload at each dispatch.
+ * priority, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. Queue adds
+ * them to the payload at each dispatch.
  *
  * A job also inherits the tags of the previous job in its chain, and a reference to it, the origin (see Inheritance).
+ * Erasing the jobs of one user, with `jobqueue forget`, then also finds the jobs that follow from them.
  *
  * @internal
  */
@@ -97,7 +99,7 @@ final class JobOptions
     }
 
     /**
-     * Returns the metadata that `jobqueue forget` needs. The "$" is part of each key:
+     * Returns the metadata that is needed to erase the job. The "$" is part of each key:
      *
      * - $origin: the job from which this one derives.
      * - $eraser: Laravel must take part in erasing the job, because the job has a chain, batch or unique lock.
@@ -170,8 +172,8 @@ final class JobOptions
     private function tags(): array
     {
         $events = array_filter($this->methodArguments, is_object(...));
-        $tags = $this->applicationTags($events);
-        $own = self::storableTags([$this->batchTag(), ...$tags ?: $this->models($events)]);
+        $tags = $this->applicationTags($events) ?: $this->models($events);
+        $own = self::storableTags([$this->batchTag(), ...$tags]);
 
         return $this->inherited ? Inheritance::mergeTags($own, $this->inherited['tags']) : $own;
     }
@@ -239,7 +241,8 @@ final class JobOptions
     }
 
     /**
-     * Cuts tags to what the store accepts, because a label is not worth a failed dispatch.
+     * Cuts tags to the number and length that the store accepts, and replaces commas and control characters. A label is
+     * not worth a failed dispatch.
      *
      * @return list<string>
      */
@@ -253,7 +256,7 @@ final class JobOptions
                         ? mb_scrub(self::text($tag), 'UTF-8')
                         : '';
             } catch (JobTimeout | JobStop $e) {
-                throw $e;
+                throw $e; // As in declaredTags(), the interruption of a job must not be swallowed.
             } catch (\Throwable) {
                 continue; // A model may have a composite key, or have been selected without its key.
             }

@@ -46,8 +46,9 @@ use JobQueue\Worker as NativeWorker;
 final class PoolWorker extends Worker
 {
     /**
-     * How long the checks of prepareForJob() stay valid while a child waits for a job: 30 ms. ControlFlags caches
-     * Laravel's flags for another 30 ms, so a pause or restart applies within the documented 60 ms.
+     * How long the checks of prepareForJob() stay valid while a child waits: 30 ms. A job that arrives just after the
+     * child became idle then does not repeat them. ControlFlags caches Laravel's flags for another 30 ms, so a pause or
+     * restart applies within the documented 60 ms.
      */
     private const CHECKS_VALID_FOR_NS = 30_000_000;
 
@@ -116,7 +117,8 @@ final class PoolWorker extends Worker
         $this->checkRequirements();
 
         // One handler serves all jobs that Laravel has pushed, whose names have a common prefix. The pool emits
-        // 'looping' before each job, and starts none if the listener returns false.
+        // 'looping' before each job, and starts none if the listener returns false. It emits 'idle' when a child runs
+        // out of jobs.
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new PoolFactory($this->app, $this->events, $this->driver))
             ->create($poolOptions, $this->workerOptions)
@@ -307,11 +309,12 @@ final class PoolWorker extends Worker
     private function poolStopReason(): ?string
     {
         $options = $this->workerOptions;
+        $isRestart =
+            $this->restartRequested ||
+            rescue(fn() => parent::queueShouldRestart($this->lastRestart), report: false) === true;
 
         return match (true) {
-            $this->restartRequested,
-            rescue(fn() => parent::queueShouldRestart($this->lastRestart), report: false)
-                => 'restart_signal',
+            $isRestart => 'restart_signal',
             $options->maxTime > 0 && (hrtime(true) - $this->startedAtNs) / 1e9 >= $options->maxTime => 'max_time',
             $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => 'max_jobs',
             (bool) $options->stopWhenEmpty => 'empty',
@@ -484,10 +487,12 @@ final class PoolWorker extends Worker
     {
         try {
             if ($timedOut && $this->interruptibleJob) {
-                $this->interruptibleJob->thrown = $this->interruptibleJob->timeoutError = RecordedException::applyTrace(
+                $error = RecordedException::applyTrace(
                     parent::timeoutExceededException($this->interruptibleJob),
                     $place,
                 );
+                $this->interruptibleJob->thrown = $error; // for the job's history in the store
+                $this->interruptibleJob->timeoutError = $error; // for Laravel, through timeoutExceededException()
                 $this->runTimeoutHandler($this->interruptibleJob);
             }
         } catch (\Throwable $e) {
@@ -502,9 +507,8 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Laravel keeps its timeout logic in a SIGALRM handler. This method has Laravel register that
-     * handler, cancels the alarm because the pool enforces the timeout, and calls the handler
-     * directly.
+     * Laravel keeps its timeout logic in a SIGALRM handler. This method has Laravel register that handler, cancels the
+     * alarm because the pool enforces the timeout, and calls the handler directly.
      */
     private function runTimeoutHandler(Job $job): void
     {
@@ -546,6 +550,7 @@ final class PoolWorker extends Worker
             return;
         }
         $info = $this->driver->native()->find($native->id);
+        // claim() returns true if the last attempt was such a timeout, and does so only once for that attempt.
         if (!$info || !UnreportedTimeout::claim($info, $this->cache)) {
             return;
         }

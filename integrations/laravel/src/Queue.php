@@ -38,8 +38,9 @@ use JobQueue\Queue as Native;
  * depends on where the store is:
  *
  * - In the application's database: send() pushes through the application's connection, and so joins its transaction.
- * - In memory (in tests) or in a separate SQLite file, in place of that database: such a store cannot join the
- *   transaction, so deferIfNeeded() holds the push back until the commit.
+ * - In a substitute for that database, which cannot join the transaction: deferIfNeeded() holds the push back until the
+ *   commit. The substitute is a separate file if the database is SQLite, and memory in tests.
+ * - In memory because a test has set the DSN "memory:" itself: send() pushes at once, and a rollback removes the job.
  * - Elsewhere, such as in Redis: the job is pushed at once, unless Laravel's after_commit applies.
  *
  * A job with steps (see HasSteps) stores its progress, and can wait for child jobs and for messages (signals).
@@ -242,9 +243,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $fields += $named === null ? SerializedJob::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }
         $timeout = $fields['timeout'] ?? null;
-        $options = $fields['jobqueue'] ?? [];
+        $options = $fields['jobqueue'] ?? []; // the priority, group, unique key and so on, from JobOptions
 
-        return [
+        $message = [
             'job' => self::jobName($fields['displayName'] ?? null),
             ...Payload::build($payload, $fields),
             // A batch knows its failed jobs by this UUID.
@@ -252,16 +253,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             'queue' => $this->getQueue($queue),
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
-            // See finalAttempt(). With null, the worker's --tries decides.
+            // The first attempt that is recorded before it starts, or 0 for none. finalAttempt() explains why.
             'recordStartsFrom' => match (true) {
                 !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
                 isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
-                default => null,
+                default => null, // The worker's --tries decides.
             },
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
-        ] +
-            $options +
-            array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
+        ];
+        $tags = JobOptions::storableTags((array) ($fields['tags'] ?? []));
+
+        return $message + $options + ($tags ? ['tags' => $tags] : []);
     }
 
     /**
@@ -326,7 +328,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push
      * outside a transaction is repeated once if the connection was lost.
      *
-     * @param \Closure(Native|TracedQueue, bool $hasReconnected): mixed $push
+     * @param \Closure(Native|TracedQueue, bool): mixed $push receives the object to push with, and whether this is the
+     *     repetition
      */
     private function send(\Closure $push, bool $traced = true): mixed
     {
@@ -431,9 +434,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         foreach ($immediate as [, $payload, $named]) {
             $message = $this->message($payload, $queue, delay: 0, named: $named);
-            ['job' => $name, 'payload' => $payload] = $message;
+            $positional = [$message['job'], $message['payload']];
             unset($message['job'], $message['payload']);
-            yield [$name, $payload] + array_filter($message, static fn($value) => $value !== null);
+            yield $positional + array_filter($message, static fn($value) => $value !== null);
         }
     }
 
@@ -553,9 +556,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         QueueInternals::setEraser(
             $native,
             Eraser::FRAMEWORK,
-            static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
-            static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
-            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
+            erase: static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
+            listEmbedded: static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
+            jobDeleted: static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
         );
     }
 
@@ -585,6 +588,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
         if (is_object($job) && Job::hasSteps($job)) {
             $id = $payload['uuid'] = $job->assignJobId();
+            // signal() needs to know whether the job is encrypted, and cannot look that up before the commit.
             $this->signalPreparer()->noteDispatch(
                 $id,
                 $this->jobShouldBeEncrypted($job),
@@ -595,6 +599,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
     }
 
+    /** Corrects jobId() if the push has returned another id, such as that of the job which this one duplicates. */
     protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments)
     {
         if (is_object($job) && Job::hasSteps($job)) {
@@ -615,6 +620,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         $native = $this->native();
+        // This looks up the job, and encrypts the value if the job is encrypted.
         [$value, $isJobActive] = $this->signalPreparer()->prepare(
             $native,
             $this->sharedConnection($native),

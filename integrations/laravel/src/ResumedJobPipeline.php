@@ -20,7 +20,7 @@ use Illuminate\Support\Facades\Cache;
  *
  * 1. The skip may only mean that a lock is taken, so the job is postponed, without using an attempt.
  * 2. After an hour, or at once for Skip and SkipIfBatchCancelled, the skip counts as permanent and the job fails.
- * 3. If the job then runs again to undo its steps, it bypasses that middleware.
+ * 3. If the job then runs again to undo its steps, for example to refund a charge, it bypasses that middleware.
  *
  * @internal
  */
@@ -44,16 +44,13 @@ final class ResumedJobPipeline
         private readonly object $command,
         private readonly array $middleware,
     ) {
-        $native = $job->native();
-        // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
-        $deliveriesBeforeRetry = $native->fence - $native->deliveries;
-        $this->postponedSinceKey = "jobqueue:postponed-since:$native->id:$deliveriesBeforeRetry";
+        $this->postponedSinceKey = "jobqueue:postponed-since:{$job->getJobId()}:{$job->deliveriesBeforeRetry()}";
     }
 
     /** Returns null if the job has no middleware or no stored steps. */
     public static function of(Job $job, object $command): ?self
     {
-        $isFirstDelivery = $job->native()->fence === 1;
+        $isFirstDelivery = $job->native()->fence === 1; // `fence` counts how often workers have taken the job.
         if ($isFirstDelivery || !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)) {
             return null;
         }
@@ -103,8 +100,10 @@ final class ResumedJobPipeline
         if ($hasCalledNext || $this->job->isReleased() || $this->job->hasFailed()) {
             return $result;
         }
+
         $name = is_string($middleware) ? $middleware : get_debug_type($middleware);
-        if (!in_array($name, [Skip::class, SkipIfBatchCancelled::class], true) && $this->mayPostpone()) {
+        $skipsPermanently = in_array($name, [Skip::class, SkipIfBatchCancelled::class], true);
+        if (!$skipsPermanently && $this->mayPostpone()) {
             // The delay grows with the time that the job has waited.
             $this->job->postpone(min($this->waitedSeconds() / 4, self::MAX_DELAY_SECONDS));
         } elseif ($this->job->native()->isUndoing()) {

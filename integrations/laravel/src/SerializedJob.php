@@ -83,6 +83,19 @@ final class SerializedJob
     }
 
     /**
+     * Like payloadFields(), for pushing a decoded payload that lacks those fields, such as that of another driver.
+     * Returns only what is needed to find and erase the job. Options that affect how it runs, such as its priority or
+     * unique key, are left out.
+     */
+    public static function recoveredFields(array $fields): array
+    {
+        $recovered = self::payloadFields(self::commandOf($fields), Payload::isHidden($fields));
+        $pushOptions = Arr::only($recovered['jobqueue'] ?? [], 'context');
+
+        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $pushOptions];
+    }
+
+    /**
      * Builds a payload from the variables that a closure has captured, as parse() returns them. For `use ($user)`, the
      * data is ['user' => 42] and the tag is "App\Models\User:42". Objects other than models are dropped.
      *
@@ -199,14 +212,5 @@ final class SerializedJob
     private static function modelClass(string $name): string
     {
         return Relation::getMorphedModel($name) ?? $name;
-    }
-
-    /** Returns the arguments, tags and context of a payload that lacks them, such as that of another driver. */
-    public static function recoveredFields(array $fields): array
-    {
-        $recovered = self::payloadFields(self::commandOf($fields), Payload::isHidden($fields));
-        $options = Arr::only($recovered['jobqueue'] ?? [], 'context');
-
-        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $options];
     }
 }

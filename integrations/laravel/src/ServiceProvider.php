@@ -133,13 +133,17 @@ final class ServiceProvider extends Base
     {
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
+
+        // A job with steps (see HasSteps) can also run on another driver, such as sync. If it gives up there,
+        // InPlaceSteps::end() reverses its steps.
         $this->app['events']->listen(function (JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
-                $event->job->thrown = $event->exception;
+                $event->job->thrown = $event->exception; // release() stores it, but does not get it from Laravel.
             }
             InPlaceSteps::end($event->job, $event->exception);
         });
         $this->app['events']->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
+
         $this->app['events']->listen(function (JobTimedOut $event): void {
             if ($event->job instanceof Job) {
                 $event->job->timedOut();
@@ -151,7 +155,8 @@ final class ServiceProvider extends Base
                 $driver->workerBackoff = $event->workerOptions->backoff;
             }
         });
-        // A job with steps (see HasSteps) throws these as the result of an earlier exception, which has been reported.
+
+        // A job with steps throws these as the result of an earlier exception, which has been reported.
         $this->callAfterResolving(ExceptionHandler::class, static function ($handler): void {
             if (method_exists($handler, 'ignore')) {
                 $handler->ignore(StepFailed::class);
@@ -162,6 +167,7 @@ final class ServiceProvider extends Base
 
     public function boot(): void
     {
+        // Makes queue:pause, queue:resume and queue:restart reach jobqueue's workers.
         (new ControlForwarder($this->app))->listen();
 
         // If the setting `replaces` lists "redis", the original connection is available as "redis-old". A job that has

@@ -22,10 +22,12 @@ use PHPUnit\Framework\TestCase;
  * uses one of three methods, depending on where the store (jobqueue's tables) is:
  *
  * - In that database: connection() finds the application's connection, through which Queue inserts the job.
- * - In a separate SQLite file, or in a test's in-memory substitute for the database (see isResetByTests()):
- *   deferUntilCommit() pushes after the commit.
- * - At the DSN "memory:" in a test: undoOnRollback() pushes at once under a number, its label, by which a rollback
- *   removes the job again.
+ * - In a substitute for that database: deferUntilCommit() pushes after the commit. The substitute is a separate file
+ *   if the database is SQLite, and memory in tests (see isResetByTests()).
+ * - In memory because a test has set the DSN "memory:" itself: undoOnRollback() pushes at once. The write gets a
+ *   number, its label, by which a rollback removes the job again.
+ *
+ * The class also keeps the application's SQLite transactions from failing when workers write to the same file.
  *
  * Native is the PHP extension's own connection to the store, and Store reads the store's configuration.
  *
@@ -63,6 +65,8 @@ final class SharedDatabase
         $this->app['events']->listen(TransactionRolledBack::class, $this->undoWrites(...));
     }
 
+    // ---- Pushing through the application's connection ---------------------------------------------------------------
+
     /**
      * Returns the connection through which a push goes, or null if it needs the extension's own connection.
      *
@@ -92,6 +96,38 @@ final class SharedDatabase
         return null;
     }
 
+    /**
+     * Returns the connections that a push must use if they lead to the store. Those in a transaction come first. Open
+     * SQLite connections follow: one may be looping over cursor(), which another connection's write would invalidate.
+     *
+     * @return array<Connection>
+     */
+    private function busyConnections(): array
+    {
+        $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
+        $inTransaction = array_filter($all, self::isInTransaction(...));
+        $openSqlite = array_filter(
+            $all,
+            static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO,
+        );
+
+        return $inTransaction + $openSqlite;
+    }
+
+    private function containsStore(#[\SensitiveParameter] array $config, Native $native): bool
+    {
+        $dsn = $this->store->databaseDsn($config);
+
+        return $dsn !== null && QueueInternals::usesDatabase($native, $dsn);
+    }
+
+    public static function isInTransaction(Connection $connection): bool
+    {
+        return $connection->transactionLevel() > 0 || TransactionGuard::isClientInTransaction($connection->getRawPdo());
+    }
+
+    // ---- Pushing after the commit -----------------------------------------------------------------------------------
+
     /** Calls $write after the open transaction of a connection has committed. Returns false if there is none. */
     public function deferUntilCommit(?string $database, \Closure $write): bool
     {
@@ -114,6 +150,47 @@ final class SharedDatabase
 
         return true;
     }
+
+    /**
+     * Makes the deferred writes run in dispatch order, and before the application's afterCommit() callbacks. Otherwise
+     * the jobs of nested transactions would be pushed first, and a callback that throws would lose the jobs after it.
+     */
+    private function putWritesFirst(TransactionCommitting $event): void
+    {
+        if (count($this->deferred) > 0) {
+            $committed = $this->app['db.transactions']->getCommittedTransactions();
+            // Laravel runs the callbacks of this list in order, so a dummy transaction at its front gets the writes.
+            $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
+            $committed->prepend($first);
+            $committed
+                ->concat($this->app['db.transactions']->getPendingTransactions())
+                ->where('connection', $event->connectionName)
+                ->flatMap(fn($transaction) => $transaction->getCallbacks())
+                ->filter(fn($callback) => $callback instanceof \Closure && isset($this->deferred[$callback]))
+                ->sortBy(fn($write) => $this->deferred[$write])
+                ->each(fn($write) => $first->addCallback($write));
+        }
+    }
+
+    /**
+     * Whether a test may roll back or empty the store's database, so that Queue must use a store in memory instead.
+     * Under RefreshDatabase, a worker would not see the jobs in the test's uncommitted transaction. DatabaseTruncation
+     * would either damage the store's tables or, if they are in another schema, leave their jobs behind.
+     */
+    public function isResetByTests(Native $native, ?string $database): bool
+    {
+        $inTestTransaction =
+            $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
+
+        // A store with its own DSN is affected only if that DSN leads to a database that the test is using.
+        if ($database === null) {
+            return $inTestTransaction && $this->connection($native, null) !== null;
+        }
+
+        return $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
+    }
+
+    // ---- Undoing a push after a rollback ----------------------------------------------------------------------------
 
     /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
@@ -145,90 +222,7 @@ final class SharedDatabase
         }
     }
 
-    public static function isInTransaction(Connection $connection): bool
-    {
-        return $connection->transactionLevel() > 0 || TransactionGuard::isClientInTransaction($connection->getRawPdo());
-    }
-
-    /**
-     * Whether a test may roll back or empty the store's database, so that Queue must use a store in memory instead.
-     * Under RefreshDatabase, a worker would not see the jobs in the test's uncommitted transaction. DatabaseTruncation
-     * would either damage the store's tables or, if they are in another schema, leave their jobs behind.
-     */
-    public function isResetByTests(Native $native, ?string $database): bool
-    {
-        $inTestTransaction =
-            $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
-
-        // A store with its own DSN is affected only if that DSN leads to a database that the test is using.
-        if ($database === null) {
-            return $inTestTransaction && $this->connection($native, null) !== null;
-        }
-
-        return $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
-    }
-
-    /**
-     * Returns the connections that a push must use if they lead to the store. Those in a transaction come first. Open
-     * SQLite connections follow: one may be looping over cursor(), which another connection's write would invalidate.
-     *
-     * @return array<Connection>
-     */
-    private function busyConnections(): array
-    {
-        $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
-        $inTransaction = array_filter($all, self::isInTransaction(...));
-        $openSqlite = array_filter(
-            $all,
-            static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO,
-        );
-
-        return $inTransaction + $openSqlite;
-    }
-
-    private function containsStore(#[\SensitiveParameter] array $config, Native $native): bool
-    {
-        $dsn = $this->store->databaseDsn($config);
-
-        return $dsn !== null && QueueInternals::usesDatabase($native, $dsn);
-    }
-
-    /**
-     * Makes the deferred writes run in dispatch order, and before the application's afterCommit() callbacks. Otherwise
-     * the jobs of nested transactions would be pushed first, and a callback that throws would lose the jobs after it.
-     */
-    private function putWritesFirst(TransactionCommitting $event): void
-    {
-        if (count($this->deferred) > 0) {
-            $committed = $this->app['db.transactions']->getCommittedTransactions();
-            // Laravel runs the callbacks of this list in order, so a dummy transaction at its front gets the writes.
-            $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
-            $committed->prepend($first);
-            $committed
-                ->concat($this->app['db.transactions']->getPendingTransactions())
-                ->where('connection', $event->connectionName)
-                ->flatMap(fn($transaction) => $transaction->getCallbacks())
-                ->filter(fn($callback) => $callback instanceof \Closure && isset($this->deferred[$callback]))
-                ->sortBy(fn($write) => $this->deferred[$write])
-                ->each(fn($write) => $first->addCallback($write));
-        }
-    }
-
-    /** Whether other jobqueue processes are likely to write to this SQLite database. */
-    private function hasOtherWriters(SQLiteConnection $connection): bool
-    {
-        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
-        // Under jobqueue:work, jobs run in parallel, and each may update Laravel's table of batches.
-        if ($inPool && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
-            return true;
-        }
-
-        // Those jobs also write to the application database that their queue belongs to. Outside jobqueue:work, workers
-        // are a concern only if a DSN has put the store into this very file, instead of a separate one.
-        return collect($this->store->queueConnectionsOf($connection))->contains(
-            fn($config) => $inPool || !empty($config['dsn']),
-        );
-    }
+    // ---- SQLite's write lock ----------------------------------------------------------------------------------------
 
     /**
      * Takes SQLite's write lock when a transaction begins, if jobqueue's processes also write there. A transaction
@@ -252,5 +246,22 @@ final class SharedDatabase
                 $connection->getPdo()->exec('BEGIN');
             }
         }
+    }
+
+    /** Whether other jobqueue processes are likely to write to this SQLite database. */
+    private function hasOtherWriters(SQLiteConnection $connection): bool
+    {
+        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
+        // Under jobqueue:work, jobs run in parallel, and each may update Laravel's table of batches.
+        if ($inPool && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
+            return true;
+        }
+
+        // A database that a queue connection belongs to has other writers in two cases:
+        // - Under jobqueue:work, the jobs that run in parallel to this one.
+        // - The workers, if a DSN has put the store into this very file instead of a separate one.
+        return collect($this->store->queueConnectionsOf($connection))->contains(
+            fn($config) => $inPool || !empty($config['dsn']),
+        );
     }
 }

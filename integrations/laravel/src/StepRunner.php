@@ -89,7 +89,8 @@ final class StepRunner
         int|float|null $timeout,
         ?\Closure $undo,
     ): mixed {
-        $isPastDeadline = false; // The deadline from retryUntil() does not apply to a step that sets its own tries.
+        // A step that sets no tries follows the job's, and its retryUntil(). Any other step ignores that deadline.
+        $isPastDeadline = false;
         if ($tries === null) {
             ['tries' => $tries, 'isPastDeadline' => $isPastDeadline] = $this->stepTries();
         }
@@ -179,6 +180,7 @@ final class StepRunner
         bool $isPastDeadline = false,
     ): \Closure {
         if (Job::isEncrypted($this->job->payload())) {
+            // The EncryptedStep object encrypts the progress that the step saves, and encrypt() its result.
             $function = static fn(Step $step) => EncryptedStep::encrypt($function(new EncryptedStep($step)));
         }
 
@@ -201,6 +203,7 @@ final class StepRunner
                 throw $e;
             } finally {
                 $this->timer->endStep();
+                // Applies a release() or fail() that the step has called inside a transaction.
                 $this->job->endRunIfOutcomeIsDeferred();
             }
         };

@@ -102,12 +102,14 @@ final class Store
     private function storeBelongsTo(Connection $db, #[\SensitiveParameter] array $queueConfig): bool
     {
         $name = $this->databaseOf($queueConfig);
+        // A store that names no database connection is taken to have the schema and prefix of the default one.
         $settingsAtBoot = Dsn::expandUrl($this->bootConfig['connections'][$name ?? $this->bootConfig['default']]);
-        // This does not connect. The object only serves to compare the two DSNs.
-        $store = new \JobQueue\Queue($name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name));
+        // For an SQLite connection, dsn() would return the separate file next to the database.
+        $dsn = $name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name);
+        $client = new \JobQueue\Queue($dsn); // This does not connect. It only serves to compare the two DSNs.
 
         return self::schemaAndPrefix($settingsAtBoot) === self::schemaAndPrefix($db->getConfig()) &&
-            QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
+            QueueInternals::usesDatabase($client, $this->databaseDsn($db->getConfig()));
     }
 
     private static function schemaAndPrefix(#[\SensitiveParameter] array $settings): array

@@ -55,7 +55,8 @@ final class TransactionGuard
      */
     private function listenAfterApplication(): void
     {
-        // queue:work --once has no loop, so workerStarted() is not called before it takes its job.
+        // queue:work --once has no loop, so workerStarted() is not called before it takes its job. The outer
+        // transactions must be noted before the next listener, which would roll them back.
         $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
         $this->listenOnJobQueue(
             [
@@ -116,20 +117,19 @@ final class TransactionGuard
         } finally {
             $this->outerDepths = $savedOuterDepths;
             $this->inWorker = $wasInWorker;
-            $this->rollBackAfterHandle($savedOuterDepths, $depthsBeforeHandle);
+            $this->rollBackAfterHandle($depthsBeforeHandle);
         }
     }
 
     /**
      * Skips a connection on which a middleware had begun a transaction, because the middleware has yet to commit it.
      *
-     * @param array<string, int> $outerDepths
      * @param array<string, int> $depthsBeforeHandle
      */
-    private function rollBackAfterHandle(array $outerDepths, array $depthsBeforeHandle): void
+    private function rollBackAfterHandle(array $depthsBeforeHandle): void
     {
         foreach ($this->connections() as $name => $connection) {
-            $outerDepth = $outerDepths[$name] ?? 0;
+            $outerDepth = $this->outerDepths[$name] ?? 0;
             $belongsToMiddleware = ($depthsBeforeHandle[$name] ?? 0) !== $outerDepth;
             if (!$belongsToMiddleware && self::explicitDepth($connection) > $outerDepth) {
                 $this->rollBackConnection($name, $connection);
@@ -250,13 +250,20 @@ final class TransactionGuard
     /** @return array<string, Connection> those with a transaction other than an outer one */
     private function connectionsLeftInTransaction(): array
     {
-        return array_filter(
-            $this->connections(),
-            fn(Connection $connection, $name) => isset($this->outerDepths[$name])
-                ? self::explicitDepth($connection) > $this->outerDepths[$name]
-                : $connection->transactionLevel() > 0 || self::pdosInTransaction($connection),
-            ARRAY_FILTER_USE_BOTH,
-        );
+        $open = [];
+        foreach ($this->connections() as $name => $connection) {
+            if (isset($this->outerDepths[$name])) {
+                $isOpen = self::explicitDepth($connection) > $this->outerDepths[$name];
+            } else {
+                // Unlike explicitDepth(), this also finds an implicit transaction.
+                $isOpen = $connection->transactionLevel() > 0 || self::pdosInTransaction($connection);
+            }
+            if ($isOpen) {
+                $open[$name] = $connection;
+            }
+        }
+
+        return $open;
     }
 
     /** @return array<string, int> the depth of each connection that is in an explicit transaction */

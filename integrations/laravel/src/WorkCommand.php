@@ -19,7 +19,7 @@ use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Output\BufferedOutput;
 
 /**
- * `queue:work` on a pool of forked processes. Options, output and failed-job logging are inherited.
+ * `queue:work` on a pool of forked processes (see PoolWorker). Options, output and failed-job logging are inherited.
  *
  * @internal
  */
@@ -183,7 +183,7 @@ final class WorkCommand extends Base
 
     private function preloadOption(): bool|string
     {
-        $preload = $this->option('preload') ?? true;
+        $preload = $this->option('preload') ?? true; // It is null for --preload without a value.
         if ($preload === 'auto') {
             return $preload;
         }
@@ -239,6 +239,7 @@ final class WorkCommand extends Base
 
         // Laravel announces a retry as RUNNING, and may then fail it for too many attempts without running it. The line
         // is therefore discarded now. If the job does run, onFire repeats this call, which then prints the line.
+        // Laravel's method is called either way, because it also starts the timer for the line DONE or FAIL.
         $isStartOfRetry = $status === 'starting' && $job instanceof Job && $job->attempts() > 1;
         if ($isStartOfRetry && $job->onFire === null) {
             $job->onFire = fn(Job $job) => $this->writeOutputForCli($job, $status, ...$arguments);

@@ -62,7 +62,10 @@ final class CompilerPass implements CompilerPassInterface
             ->addTag('kernel.event_subscriber');
     }
 
-    /** Gives each bus the bundle's middleware, and a HandlerTracker, which lets handlers be called one at a time. */
+    /**
+     * Gives each bus the bundle's middleware, and a HandlerTracker. That lets the handlers of a message be called one
+     * at a time, so that one which suspends itself to wait does not end Messenger's loop over the others.
+     */
     private function extendBuses(ContainerBuilder $container): void
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
@@ -126,6 +129,7 @@ final class CompilerPass implements CompilerPassInterface
         return array_key_first(array_intersect($ids, [$name, "messenger.middleware.$name"]));
     }
 
+    /** Whether any handler collects several messages before it acknowledges them. Workers then do not prefetch. */
     private static function hasBatchHandlers(ContainerBuilder $container): bool
     {
         return (bool) array_filter(

@@ -51,11 +51,8 @@ final class Fallback
                 self::missingExtension("In the environment [{$this->app->environment()}], this queue connection"),
             );
         }
-        // With the extension, jobs in the application's database roll back with its transaction. Dispatching after the
-        // commit imitates that. The DSN "memory:" of a test is ignored, so that the setting `store` decides.
-        $storeConfig = ($config['dsn'] ?? null) === 'memory:' ? ['dsn' => null] + $config : $config;
-        $afterCommit =
-            !empty($config['after_commit']) || $this->app->make(Store::class)->databaseOf($storeConfig) !== null;
+        // Jobs in the application's database roll back with its transaction. Waiting for the commit imitates that.
+        $afterCommit = !empty($config['after_commit']) || $this->wouldUseApplicationDatabase($config);
         if (!extension_loaded('pdo_sqlite')) {
             $this->createFileAndNotify(); // Here the file only records that the notice was given.
 
@@ -71,6 +68,17 @@ final class Fallback
         );
     }
 
+    /** Whether the extension would keep this connection's jobs in a database of the application. */
+    private function wouldUseApplicationDatabase(#[\SensitiveParameter] array $config): bool
+    {
+        // A test may override the location with "memory:", but its transactions should behave as in production.
+        if (($config['dsn'] ?? null) === 'memory:') {
+            $config['dsn'] = null;
+        }
+
+        return $this->app->make(Store::class)->databaseOf($config) !== null;
+    }
+
     /** The fallback's database. Its table `failed_jobs` is for applications that have none. */
     public function database(): SQLiteConnection
     {
@@ -83,7 +91,7 @@ final class Fallback
     }
 
     /**
-     * Moves the ready jobs from the file to the real store. A worker with the extension does this, because the
+     * Moves the ready jobs from the file to the real queue. A worker with the extension does this, because the
      * developer's web server may use another PHP that lacks it.
      */
     public function moveJobs(JobPopping|Looping|WorkerStarting $event): void
@@ -157,6 +165,7 @@ final class Fallback
             return;
         }
         $this->app['files']->makeDirectory(dirname($file), 0777, recursive: true, force: true);
+        // If several processes get here at once, only the one that creates the file gives the notice.
         if (!@fopen($file, 'x')) {
             return;
         }

@@ -24,7 +24,8 @@ use Symfony\Component\Messenger\Exception\TransportException;
 final class StoreConnections
 {
     /**
-     * @param array<string, TransactionObserver> $observers by connection name
+     * @param array<string, TransactionObserver> $observers by connection name. During a transaction, an observer's
+     *     $current is a WeakReference to the CommitCallbacks that run when it ends.
      * @param array<string, \Closure(): Connection> $configured by name, a copy of each connection that is never opened.
      *     It keeps the configured parameters when the application points the original at a tenant's database.
      */
@@ -80,10 +81,10 @@ final class StoreConnections
     public function afterCommit(\Closure $callback): void
     {
         foreach ($this->observers as $observer) {
-            $connection = $observer->current?->get();
-            if ($connection) {
+            $transaction = $observer->current?->get();
+            if ($transaction) {
                 // After this commit, the check is repeated, because another connection may still be in a transaction.
-                $connection->callbacks[] = fn() => $this->afterCommit($callback);
+                $transaction->callbacks[] = fn() => $this->afterCommit($callback);
 
                 return;
             }
@@ -95,9 +96,9 @@ final class StoreConnections
     public function onRollback(\Closure $callback): void
     {
         foreach ($this->observers as $observer) {
-            $connection = $observer->current?->get();
-            if ($connection) {
-                $connection->rollbackCallbacks[] = $callback;
+            $transaction = $observer->current?->get();
+            if ($transaction) {
+                $transaction->rollbackCallbacks[] = $callback;
             }
         }
     }
