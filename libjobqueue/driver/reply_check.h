@@ -9,7 +9,8 @@
 
 #include "driver/driver.h"
 
-/* No real time in milliseconds or count reaches this. Sums of such values cannot overflow. */
+/* An upper bound for counts and for timestamps in milliseconds. It is far above any real value, yet
+ * small enough that adding such numbers cannot overflow. */
 #define JOBQ__REPLY_NUMBER_LIMIT (INT64_C(1) << 48)
 
 /* ---- rejecting an impossible reply ----------------------------------------------------------- */

@@ -10,16 +10,20 @@
 
 struct jobq__store {
     const jobq_driver *driver;
-    jobq_driver_config config;
-    jobq__arena arena;       /* owns the strings in config */
-    const char *connection;  /* connection name */
-    const char *dsn;         /* the complete DSN */
-    const char *masked_dsn;  /* the DSN with passwords masked */
-    const char *file;        /* full path, NULL: no file */
-    void *handle;            /* driver handle, NULL if not open */
+
+    /* The connection, which is opened on first use (store_connect.c). */
+    void *handle;            /* the driver's own state; NULL if not open */
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
-    bool schema_done;        /* this handle has checked the schema */
-    bool is_default;         /* neither the caller nor the environment gave a DSN */
+    bool schema_done;        /* the automatic migration need not run for this handle */
+
+    /* The configuration. */
+    jobq_driver_config config;
+    jobq__arena arena;      /* owns the strings in config */
+    const char *connection; /* the name under which the application has configured the store */
+    const char *dsn;        /* the complete DSN */
+    const char *masked_dsn; /* the DSN with passwords masked */
+    const char *file;       /* the full path of an SQLite file, or NULL */
+    bool is_default;        /* neither the caller nor the environment gave a DSN */
 
     /* A view writes through the application's own database connection (core/client/view.c). Only
      * its `driver` and `handle` are set. */
@@ -30,7 +34,7 @@ struct jobq__store {
 
     /* For keeping the connection open between web requests (core/client/persistent.c). */
     struct {
-        jobq_slice key;        /* NULL pointer: the store must not be cached */
+        jobq_slice key;        /* the DSN and options; NULL: the store must not be cached */
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
         int64_t idle_since_ms; /* monotonic time of caching; 0 once it is used again */
     } cache;
@@ -46,8 +50,8 @@ struct jobq__store {
  * store->config. Returns 0, or an error code if an option is invalid for store->driver. */
 int jobq__store_apply_options(jobq__store *store, jobq_conf *conf);
 
-/* Connections can be kept open in a cache between web requests. Returns whether this one was taken
- * from the cache and has not been used since. */
+/* Whether the connection comes from the cache and has not been used since. The server may have
+ * closed it in the meantime, so it must be tested first. */
 static inline bool jobq__store_needs_validation(const jobq__store *self)
 {
     return self->cache.idle_since_ms != 0;

@@ -92,7 +92,8 @@ static inline int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *
  * JOBQ_ENOMEM would wrongly promise that nothing has changed. */
 static inline int translate_write_error(const jobq__store *store, int rc)
 {
-    const bool is_in_process = store->driver->features & JOBQ_FEATURE_HOST_CLOCK; /* like SQLite */
+    /* Only a store without a server, such as SQLite, uses this host's clock. */
+    const bool is_in_process = store->driver->features & JOBQ_FEATURE_HOST_CLOCK;
 
     if (rc != JOBQ_ENOMEM || store->is_view || is_in_process)
         return rc;

@@ -83,7 +83,8 @@ static int open_handle(jobq__store *store)
     if (jobq__store_is_open(store))
         return 0;
 
-    jobq__store_disconnect(store);
+    jobq__store_disconnect(store); /* drops a handle that was inherited through a fork */
+
     /* Warn before creating the default SQLite file, because the user may have forgotten the DSN. */
     if (store->is_default && store->config.migrate && jobq__store_file_is_missing(store))
         dprintf(STDERR_FILENO, "jobqueue: JOBQUEUE_DSN is not set; creating the store %s\n",
@@ -111,17 +112,18 @@ int jobq__store_ensure_ready(jobq__store *store)
     return rc;
 }
 
-/* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
- * at first use, so the driver also recreates missing schema objects. */
+/* Migrates on request, as for `jobqueue migrate`. The option config.migrate means "migrate
+ * automatically", and while it is set, a driver leaves a schema of the current version alone. It is
+ * turned off for this call, so that the driver also recreates missing schema objects. */
 int jobq__store_schema(jobq__store *store)
 {
-    const bool migrate = store->config.migrate;
+    const bool auto_migrate = store->config.migrate;
     int rc = open_handle(store);
 
     store->config.migrate = false;
     if (rc == 0)
         rc = store->driver->schema(store->handle);
-    store->config.migrate = migrate;
+    store->config.migrate = auto_migrate;
     if (rc == 0)
         store->schema_done = true;
     return rc;

@@ -124,20 +124,20 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
     const int rc = jobq__cursor_read_with_group(list, &cursor, &lane);
 
     list->next = list->last = jobq__slice(NULL, 0);
-    /* Jobs that wait for a limit are sorted by `lane`, which starts with the name of their group,
-     * such as a customer. A listing of one group starts at that group, unless the cursor is
-     * already there. */
+    /* Blocked jobs (those that wait for a limit) are sorted first by `lane`, a string that starts
+     * with the name of their group. A listing of only the group "customer-7" can therefore skip all
+     * lanes before "customer-7". */
     if (list->state == JOBQ_BLOCKED && list->group.p && jobq__slice_compare(lane, list->group) < 0)
         *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, list->group};
-    else if (cursor.set)
+    else if (cursor.set) /* a later page */
         *after_out = (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2], lane};
-    else
+    else /* the first page */
         *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, lane};
     return rc;
 }
 
-/* Reads up to list->limit jobs. The query asks for one more. If that row exists, list->next is set
- * to the cursor of the next page. */
+/* Reads up to list->limit jobs. The query asks for one more. If that row exists, there is a next
+ * page. Its cursor is that of this page's last job, which jobq__cursor_set leaves in list->last. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
 {
     int rc;

@@ -60,12 +60,20 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
  * those of jobq__sql_read_job, then the sort key's rank, time and seq. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
-/* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
+/* Reads a worker's reservations. Columns:
+ *
+ *     id, queue
+ *     seq, nonce, uses_journal  the parts of the token that identifies the reservation (token.h)
+ *     cancel */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
-/* Reads the result of a peek, which looks at waiting jobs without reserving them. The rows for one
- * of peek->ranges are adjacent. Columns: the range's index, id, name, header, lane, admission,
- * was_attempted, enqueued_at, goes_first, rank, available_at, seq, body. */
+/* Reads the result of a peek, which looks at waiting jobs without reserving them. Each element of
+ * peek->ranges asks for some jobs, such as the first 10 of one lane. Columns:
+ *
+ *     the index in peek->ranges; rows with the same index must be adjacent
+ *     id, name, header, lane, admission, was_attempted, enqueued_at
+ *     goes_first, rank, available_at, seq  the job's position in its lane
+ *     body */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
 /* Reads the named values that are stored with a job into params->items. The caller has already
@@ -73,11 +81,12 @@ int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
 /* Converts a job to the parameters of the INSERT with which `jobqueue copy` restores it.
+ * Integers are never NULL. Parameters:
  *
- * Parameters: id, name, unique_key, group_name, header, body,
- * awaited, error, result, the columns of jobq__sql_read_counters, state, rank, version,
- * available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked,
- * dedup_ms, unique_role, goes_first, has_attachments. Integers are never NULL. */
+ *     id, name, unique_key, group_name, header, body, awaited, error, result
+ *     the columns of jobq__sql_read_counters
+ *     state, rank, version, available_at, died_at, keep_until, reason, rescued, cancel
+ *     admission, journaled, tracked, dedup_ms, unique_role, goes_first, has_attachments */
 enum { JOBQ__SQL_JOB_VALUES = 37 };
 void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES]);
 

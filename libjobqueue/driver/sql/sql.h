@@ -68,6 +68,8 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
 
 /* ---- settlements and waits ------------------------------------------------------------------- */
 
+/* A settlement is the outcome that a worker reports for a job. Several can share one UPDATE only if
+ * they store the same counters. `deliveries` does not matter, because the store counts it. */
 static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_counters *b)
 {
     return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
@@ -76,15 +78,17 @@ static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_co
            a->suspensions == b->suspensions;
 }
 
-/* Whether a settlement, the outcome that a worker reports, has an error, history or result. */
+/* Whether a settlement has an error, history or result. */
 static inline bool jobq__sql_has_details(const jobq_settlement *settlement)
 {
     return settlement->error.p || settlement->history.p || settlement->stored_result.p;
 }
 
-/* Hashes a list of queue names. A driver uses this to recognize that a worker is about to wait on
- * the same queues that its last fetch found empty. That comparison needs include_internal = false,
- * because every wait lists the internal queues for `failed` callbacks, but only some fetches do. */
+/* Hashes a list of queue names, so that a driver can recognize the list later. For example, if a
+ * worker waits on the queues that its last fetch has just found empty, they need no second check.
+ *
+ * Without `include_internal`, the library's own queues for `failed` callbacks are ignored. The
+ * example needs that, because a wait always lists them and a fetch only sometimes. */
 static inline int64_t jobq__sql_hash_queues(const jobq_slice *queues, size_t n,
                                             bool include_internal)
 {

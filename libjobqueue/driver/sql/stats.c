@@ -52,11 +52,11 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
     return 0;
 }
 
-/* A large queue is counted in pages. This reads one page's count, and the index position of its
+/* A large queue is counted in pages. This reads one page's count, and the sort key of its
  * last job, after which the next page starts. Without a row, `page` is unchanged. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
 {
-    enum { COUNT, LANE, RANK, TIME, SEQ };
+    enum { COUNT, LANE, RANK, TIME, SEQ }; /* the last four are a jobq__sql_sort_key (jobs.h) */
     const int rc = rows->next(rows);
 
     if (rc <= 0)
@@ -68,8 +68,9 @@ int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
     return rows->copy(rows, LANE, page->out, &page->lane) ? 0 : jobq__error_nomem();
 }
 
-/* Stores in `watch` which of a worker's queues have work. A row says in how many milliseconds the
- * work is due, and for how many another process has locked (claimed) it. */
+/* Stores in `watch` which of a worker's queues have work: a ready job, or a background task such as
+ * firing a schedule. A row says in how many milliseconds the work is due, and for how many more
+ * another worker holds the lock (the claim) that the task needs. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
 {
     enum { QUEUE, DUE_IN, CLAIMED_FOR };

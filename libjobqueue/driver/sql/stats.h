@@ -17,13 +17,16 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
 /* A queue's unfinished jobs can be counted in pages, so that no query takes long. This reads one
- * page. Columns: the count, and the last job's lane, rank, time and seq. An empty page needs no
- * row. */
+ * page. Columns: the count, and the last job's sort key, after which the next page starts: lane,
+ * rank, time, seq (jobq__sql_sort_key in jobs.h). An empty page needs no row. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
 
-/* Reads which of the queues that an idle worker is watching have work. Columns: queue, the
- * milliseconds until the work is due, and the milliseconds for which another process has locked
- * it. */
+/* Reads which of an idle worker's queues have work: a ready job, or a background task such as
+ * firing a schedule. Columns:
+ *
+ *     queue
+ *     due_in_ms       when the work is due, counted from now
+ *     claimed_for_ms  how much longer another worker holds the lock that the task needs, or 0 */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 
 /* Reads the list of workers. Columns: id, host, queues, handlers, label, status, schedules, pid,
@@ -40,8 +43,13 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
  *     attribution      who has paused it and why */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
-/* Reads entries of the dashboard's activity log until their weights (sizes) add up to
- * range->weight. Columns: queue, label, time, weight, each element of `sums`, peak, data. */
+/* Reads entries of the activity log, the time series behind the dashboard. Columns:
+ *
+ *     queue, label, time  what was measured and when; the label is, for example, a job name
+ *     weight              its size, usually 1; reading stops when these add up to range->weight
+ *     sums                JOBQ_ACTIVITY_SUMS columns of totals, such as the total run time
+ *     peak                a maximum, such as the longest run time
+ *     data                bytes that the driver does not interpret */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range);
 
 #endif

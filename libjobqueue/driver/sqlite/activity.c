@@ -2,8 +2,10 @@
  *
  * Stores the activity log, from which the dashboard and the commands read metrics, recently
  * completed jobs and past queue lengths. Workers add the entries and trim the log.
- * An entry is identified by its kind, queue, time and label. Its weight is what it counts towards
- * the size limit of the log.
+ *
+ * An entry is identified by its kind, queue, time and label. In the metrics of one job name, for
+ * example, the label is that name, `sums` has counts and the total run time, and `peak` is the
+ * longest run time. An entry's `weight` is its size: usually 1, and more if it has much data.
  *
  * Losing the latest entries in a power failure is harmless, so these commits skip the fsync.
  */
@@ -78,7 +80,8 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Reads the queue's oldest entries into range->entries, and deletes them. */
+/* Reads the queue's oldest entries into range->entries, and deletes them. The library makes room
+ * for newly completed jobs this way, and needs to know what was removed. */
 static int pop_entries(sqlite_store *store, jobq_activity_range *range)
 {
     sqlite_rows rows = jobq__sqlite_query(

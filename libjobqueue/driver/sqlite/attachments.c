@@ -20,7 +20,8 @@
 /* The job whose attachments a call uses. */
 typedef struct {
     int64_t queue, seq; /* the primary keys of its queue and of the job */
-    bool has_attachments, awaits_key;
+    bool has_attachments;
+    bool awaits_key; /* it awaited a key when this call began */
 } job_row;
 
 static int set_has_attachments(sqlite_store *store, int64_t seq, bool value)
@@ -125,18 +126,21 @@ static int write_attachments(sqlite_store *store, const jobq_attachments *params
  * caller gets its value instead. */
 static int set_awaited(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
+    jobq_slice key = params->awaited; /* NO_DATA: the job awaits nothing from now on */
     int rc = 0;
 
-    if (params->awaited.p && job->has_attachments)
-        rc = jobq__sqlite_select_bytes(
-            store, SQL_GET_ATTACHMENT,
-            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(params->awaited)), params->out,
-            &params->awaited_value);
-    if (rc < 0 || (!params->awaited.p && !job->awaits_key))
+    if (!key.p && !job->awaits_key)
+        return 0;
+
+    if (key.p && job->has_attachments)
+        rc = jobq__sqlite_select_bytes(store, SQL_GET_ATTACHMENT,
+                                       ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(key)),
+                                       params->out, &params->awaited_value);
+    if (rc < 0)
         return rc;
-    return jobq__sqlite_execute(
-        store, SQL_SET_AWAITED,
-        ARGS(INTEGER(job->seq), BLOB(params->awaited_value.p ? NO_DATA : params->awaited)));
+    if (params->awaited_value.p)
+        key = NO_DATA;
+    return jobq__sqlite_execute(store, SQL_SET_AWAITED, ARGS(INTEGER(job->seq), BLOB(key)));
 }
 
 static int read_attachments(sqlite_store *store, jobq_attachments *params, const job_row *job)

@@ -34,8 +34,8 @@ static void grow_reserve_file_if_due(sqlite_store *store)
     jobq__sqlite_grow_reserve_file(store);
 }
 
-/* Makes the check due after a new connection's first commit: any real length of the WAL differs
- * enough from this negative one. */
+/* Makes the check due after a new connection's first commit. Until then both numbers are -64, so it
+ * is not due. The commit sets wal_frames to the real length, which is at least 64 more. */
 static void reset_reserve_check(sqlite_store *store)
 {
     store->wal_frames = -RESERVE_CHECK_FRAMES;
@@ -91,6 +91,7 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     return rc;
 }
 
+/* Creates or upgrades the tables. */
 int jobq__sqlite_schema(void *store)
 {
     const int rc = enter(store, /* force_migration */ true);
@@ -118,7 +119,7 @@ int jobq__sqlite_now(void *store, int64_t *now_ms_out)
 bool jobq__sqlite_can_persist(void *handle)
 {
     sqlite_store *store = handle;
-    char count[16] = "";
+    char count[16] = ""; /* as text; stays empty without a connection or after an error */
 
     jobq__sqlite_lock_store(store, /* for_fork */ false);
     if (store->db)

@@ -4,7 +4,8 @@
  * (jobq_queue_change in driver/interface/).
  *
  * A job keeps its row, whose primary key is `seq`. A waiting job also has an index entry, a row in
- * the table of ready, delayed or blocked jobs. That is deleted, and inserted again for the target.
+ * the table of ready, delayed or blocked (waiting for a limit) jobs. That row is deleted, and
+ * inserted again for the target.
  */
 #include <jobqueue/inspect.h>
 
@@ -19,9 +20,10 @@ typedef struct {
 /* Takes a waiting job out of the source queue. If the job has passed a concurrency limit there (it
  * was "admitted"), this frees its place in that limit.
  *
- * Jobs are ordered by due time, and an admission sets that to the current time. The first job of a
- * customer could thus end up behind the second in the target. The due time of an admitted or
- * blocked job is therefore set back to `available_at_ms`, which the caller has chosen. */
+ * Jobs run in the order of their due times, and an admission sets that to the current time. If A
+ * was pushed at 10:00 and admitted at 10:05, B from 10:01 would overtake it in the target. The due
+ * time of an admitted or blocked job is therefore set back to `available_at_ms`, which the caller
+ * has chosen to keep A first. */
 static int remove_from_source(sqlite_store *store, int64_t seq, int64_t state,
                               int64_t available_at_ms)
 {
@@ -49,8 +51,8 @@ static int add_to_target(sqlite_store *store, int64_t seq, int64_t state, queue_
 }
 
 /* Moves the job change->ids[i], and sets change->results[i] to 0 or to why it cannot be moved:
- * - JOBQ_ENOTFOUND: it is gone or in another state. Or it has attachments, and has run again since
- *   the caller read its delivery count (change->fences[i]).
+ * - JOBQ_ENOTFOUND: it is gone or in another state. Or its attachments may have changed since the
+ *   caller examined it, because its delivery count has grown beyond change->fences[i].
  * - JOBQ_EPENDING: it waits for another job's unique key, or another job waits for its key.
  * - JOBQ_EEXISTS: its unique key is in use in the target.
  *
@@ -59,12 +61,12 @@ static int move_job(sqlite_store *store, const jobq_queue_change *change, queue_
                     size_t i)
 {
     enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };
+    const int required_state = change->dead ? JOBQ_DEAD : SQL_LIVE; /* LIVE: unfinished */
     int64_t job[COLUMNS];
     const int found = jobq__sqlite_select(
         store, SQL_FIND_JOB_TO_CHANGE,
         ARGS(STRING(change->ids[i]), INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(queues.source),
-             INTEGER(queues.target), INTEGER(change->dead ? JOBQ_DEAD : SQL_LIVE),
-             INTEGER(change->fences[i])),
+             INTEGER(queues.target), INTEGER(required_state), INTEGER(change->fences[i])),
         job, COLUMNS);
 
     change->results[i] = found > 0 ? (int)job[REFUSAL_CODE] : JOBQ_ENOTFOUND;

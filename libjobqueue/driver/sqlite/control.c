@@ -58,6 +58,7 @@ int jobq__sqlite_control(void *store, jobq_control *control)
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
+    const bool adds_history = params->history.p != NULL;
     int rc = jobq__sqlite_remove_index_entry(store, seq);
 
     if (rc < 0)
@@ -67,7 +68,7 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
 
     rc = jobq__sqlite_execute(store, SQL_CANCEL_WAITING_JOB,
                               ARGS(INTEGER(seq), INTEGER(now_ms), INTEGER(params->reason),
-                                   INTEGER(params->history.p != NULL), INTEGER(params->keep_ms)));
+                                   INTEGER(adds_history), INTEGER(params->keep_ms)));
     if (rc == 0)
         rc = jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, params->history);
@@ -91,8 +92,11 @@ static int update_cancel_request(sqlite_store *store, const jobq_cancel_params *
 /* Cancels one job. Returns an error only if the database fails. The outcome is in params->result:
  * - 0: the job was waiting, and has ended.
  * - JOBQ_EEXISTS: the job is reserved, so it has not ended yet.
- * - JOBQ_ENOTFOUND: there is no such unfinished job, or the options exclude it. One option excludes
- *   jobs with attachments, which are stored data such as intermediate results. */
+ * - JOBQ_ENOTFOUND: there is no such unfinished job, or the options exclude it.
+ *
+ * Attachments are data that a job has stored, such as the steps that it has completed. Such steps
+ * may have to be undone first. A caller that has seen none therefore sets skip_with_attachments, in
+ * case the job has stored one since. */
 static int cancel_job(sqlite_store *store, jobq_cancel_params *params)
 {
     enum { SEQ, IS_RESERVED, HAS_ATTACHMENTS, COLUMNS };
@@ -128,8 +132,8 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 }
 
 /* Deletes up to `limit` waiting jobs, and sets `more` if it reached that limit. With
- * keeps_attached, it stops at the first job that has attachments, and leaves the rest to the
- * caller. */
+ * keeps_attached, it stops at the first job that has attachments. The caller then examines and
+ * removes the remaining jobs itself. */
 static int clear_queue(sqlite_store *store, jobq_clear_params *params)
 {
     enum { SEQ, HAS_ATTACHMENTS, COLUMNS };

@@ -16,6 +16,7 @@
 #include "driver/sqlite/sqlite.h"
 
 enum {
+    BYTES_PER_MB = 1 << 20,
     MIN_FREE_MB = 64,
     MIN_FREE_PERCENT = 2,
     WAL_LARGE_MB = 64 /* equals journal_size_limit; a larger WAL means blocked checkpoints */
@@ -40,12 +41,13 @@ static int check_free_space(const sqlite_store *store, jobq_diagnose_params *rep
 {
     struct statvfs fs;
     uint64_t free_mb;
+    bool is_below_min_percent;
 
     if (statvfs(store->directory, &fs) != 0)
         return 0;
-    free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-    if (free_mb < MIN_FREE_MB ||
-        (fs.f_blocks && fs.f_bavail * (100 / MIN_FREE_PERCENT) < fs.f_blocks))
+    free_mb = (uint64_t)fs.f_bavail * fs.f_frsize / BYTES_PER_MB;
+    is_below_min_percent = (uint64_t)fs.f_bavail * 100 < (uint64_t)fs.f_blocks * MIN_FREE_PERCENT;
+    if (free_mb < MIN_FREE_MB || is_below_min_percent)
         return jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "space",
                                  "free disk space: pushes fail on a full disk",
                                  "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
@@ -87,8 +89,16 @@ static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *re
         "%s cannot be written by this user: %s", store->path, strerror(errno));
 }
 
-/* Checks that this user can write the database, and that it is not open to more users than those
- * who can write to its directory. */
+/* Whether the file is open to users who cannot write to its directory, as with mode 0644 in a
+ * directory with mode 0755. */
+static bool is_mode_too_open(const sqlite_store *store, mode_t mode)
+{
+    const mode_t granted = mode & (S_IRWXG | S_IRWXO);
+    const mode_t expected = jobq__sqlite_mode_for_directory_writers(store, NULL);
+
+    return (granted & ~expected) != 0;
+}
+
 static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
 {
     struct stat st;
@@ -106,8 +116,7 @@ static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
             report, JOBQ_DIAGNOSE_PROBLEM, "access",
             "make the directory writable: SQLite creates the -wal and -shm files there",
             "this user cannot create files in %s: %s", store->directory, strerror(errno));
-    else if (st.st_mode & (S_IRWXG | S_IRWXO) &
-             ~jobq__sqlite_mode_for_directory_writers(store, NULL))
+    else if (is_mode_too_open(store, st.st_mode))
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "mode",
                                "run `chmod 0600` on it, unless other users need access",
                                "users other than its owner can open %s (mode %04o)", store->path,
@@ -146,12 +155,12 @@ static int check_wal(const sqlite_store *store, jobq_diagnose_params *report)
 {
     struct stat st;
 
-    if (stat(store->wal_path, &st) != 0 || st.st_size >> 20 <= WAL_LARGE_MB)
+    if (stat(store->wal_path, &st) != 0 || st.st_size / BYTES_PER_MB <= WAL_LARGE_MB)
         return 0;
     return jobq__add_finding(
         report, JOBQ_DIAGNOSE_NOTE, "wal",
         "find the program that keeps a read transaction open, which blocks checkpoints",
-        "%s has grown to %" PRId64 " MB", store->wal_path, (int64_t)st.st_size >> 20);
+        "%s has grown to %" PRId64 " MB", store->wal_path, (int64_t)st.st_size / BYTES_PER_MB);
 }
 
 /* ---- entry point ----------------------------------------------------------------------------- */

@@ -24,7 +24,19 @@ static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange)
     return rc ? rc : jobq__sqlite_control_version(store, &exchange->control_version);
 }
 
-/* Fills in the output of an exchange that has nothing to record or reserve. Takes no lock. */
+/* Returns 1 if the worker wants a job and one is ready, 0 if not, or an error. The same query sets
+ * exchange->control_version, so it runs even if no job is wanted. Takes no lock. */
+static int poll_for_wanted_job(sqlite_store *store, jobq_exchange *exchange)
+{
+    const size_t queue_count = exchange->want > 0 ? exchange->queue_count : 0;
+    int64_t unused_due_ms;
+
+    return jobq__sqlite_poll(store, exchange->queues, queue_count, /* include_coordinator */ false,
+                             &unused_due_ms, &exchange->control_version);
+}
+
+/* Fills in the remaining output when that poll has found nothing: the times at which the queues'
+ * background tasks (such as schedules) and maintenance are due. Takes no lock. */
 static int read_status_only(sqlite_store *store, jobq_exchange *exchange)
 {
     sqlite_worker worker;
@@ -48,11 +60,7 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
     if (jobq__exchange_must_persist(exchange)) {
         rc = jobq__sqlite_begin(store);
     } else {
-        const size_t queue_count = exchange->want ? exchange->queue_count : 0;
-        int64_t unused_due_ms;
-        const int has_ready_job =
-            jobq__sqlite_poll(store, exchange->queues, queue_count, /* include_coordinator */ false,
-                              &unused_due_ms, &exchange->control_version);
+        const int has_ready_job = poll_for_wanted_job(store, exchange);
 
         if (has_ready_job < 0)
             return has_ready_job;

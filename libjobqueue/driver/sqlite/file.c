@@ -143,12 +143,18 @@ static bool has_access(const char *path, int mode)
     return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
 }
 
+static bool would_create_wal(const sqlite_store *store)
+{
+    return !has_access(store->wal_path, F_OK) && has_access(store->directory, W_OK);
+}
+
 /* Rejects a read-only user who would create the -wal and -shm files. They would belong to that user
  * and prevent the database's owner from writing. */
 static int reject_read_only_user(const sqlite_store *store)
 {
-    if (has_access(store->path, W_OK) || !has_access(store->path, R_OK) ||
-        has_access(store->wal_path, F_OK) || !has_access(store->directory, W_OK))
+    const bool is_read_only = !has_access(store->path, W_OK) && has_access(store->path, R_OK);
+
+    if (!is_read_only || !would_create_wal(store))
         return 0;
     return jobq__sqlite_file_error(JOBQ_EIO, 0, EACCES, store,
                                    "the file is read-only for this user");
@@ -173,8 +179,11 @@ static bool has_orphaned_wal(const sqlite_store *store)
  * cleaned up and created the new database's files, which must not be deleted. */
 void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store)
 {
-    const int fd = has_orphaned_wal(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;
+    int fd;
 
+    if (!has_orphaned_wal(store))
+        return;
+    fd = open(store->directory, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return;
     if (flock(fd, LOCK_EX) == 0 && has_orphaned_wal(store)) {
@@ -199,6 +208,8 @@ int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
     rc = check_file_system(store);
     if (rc < 0)
         return rc;
+
+    /* Delete nothing if this call is about to fail because the database is missing. */
     if (create || has_access(store->path, F_OK))
         jobq__sqlite_remove_orphaned_wal(store);
     if (stat(store->path, &st) != 0) {

@@ -112,6 +112,14 @@ int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq)
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
 }
 
+/* Deletes the job only if it has no unique key and no rows in other tables. A job whose end must be
+ * reported also stays, unless `is_reported` is set. sqlite3_changes tells whether it is gone. */
+static int try_delete_simple_job(sqlite_store *store, int64_t seq, bool is_reported)
+{
+    return jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
+                                ARGS(INTEGER(seq), INTEGER(is_reported)));
+}
+
 /* Deletes a job whose index entry is already gone. If a limit or a batch depends on the job, its
  * end (`event`, with the result `data`) is reported in the journal, the queue's event log.
  *
@@ -120,9 +128,8 @@ int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq)
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
     const sqlite_change change = {.event = event, .data = data, .is_deletion = true};
-    /* Most jobs have nothing to report, no unique key and no rows in other tables. */
-    int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
-                                  ARGS(INTEGER(seq), INTEGER(/* is_reported */ false)));
+    /* Most jobs need only this statement. */
+    int rc = try_delete_simple_job(store, seq, /* is_reported */ false);
 
     if (rc < 0 || sqlite3_changes(store->db) > 0)
         return rc;
@@ -130,8 +137,7 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
     /* Others only need their end to be reported. */
     rc = jobq__sqlite_journal_change(store, seq, change);
     if (rc == 0)
-        rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
-                                  ARGS(INTEGER(seq), INTEGER(/* is_reported */ true)));
+        rc = try_delete_simple_job(store, seq, /* is_reported */ true);
     if (rc < 0 || sqlite3_changes(store->db) > 0)
         return rc;
 

@@ -120,8 +120,8 @@ int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission 
 
 /* ---- reading and updating the journal -------------------------------------------------------- */
 
-/* Copies the rows into an array in params->out, until they reach params->max_bytes. The first row
- * is read even if that limit is 0. */
+/* Copies the rows into an array in params->out, until their headers and data add up to
+ * params->max_bytes. A limit of 0 acts as 1, so that the caller always makes progress. */
 static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
                         jobq_journal_entry **entries_out, size_t *count_out)
 {
@@ -141,7 +141,7 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
         bytes += entry.header.n + entry.data.n;
     }
     *count_out = entries.n / sizeof(**entries_out);
-    *entries_out = jobq__sql_move_to_batch(&entries, params->out, &rc);
+    *entries_out = jobq__sql_move_to_batch(&entries, params->out, &rc); /* may set rc */
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 

@@ -11,7 +11,7 @@
  * 4. "Admit" jobs that were blocked by a limit, which makes them ready.
  * 5. Release the claim.
  *
- * With a token of 0, this is a plain write that needs no claim.
+ * The token is commit->claim. If it is 0, this is a plain write that needs no claim.
  */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
@@ -59,7 +59,8 @@ static int apply_changes(sqlite_store *store, int64_t queue_id, jobq_kv_commit *
     }
     rc = rc ? rc : jobq__sqlite_update_journal(store, queue_id, commit);
 
-    /* The blocked jobs of a group that are subject to the same limits wait in one "lane". */
+    /* Blocked jobs wait in lists called lanes. A job whose name is paused, for example, moves to a
+     * separate lane, so that the jobs behind it can be admitted (lanes.c). */
     for (size_t i = 0; i < commit->move_count && rc == 0; i++)
         rc = jobq__sqlite_move_to_lane(store, queue_id, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
@@ -93,6 +94,7 @@ static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
     int rc;
 
     commit->now_ms = jobq__sqlite_clock_ms(store);
+    /* Taking a claim has created the queue's row. A plain write may be the queue's first use. */
     rc = jobq__sqlite_read_queue_state(store, commit->queue, /* create */ !commit->claim,
                                        commit->now_ms, &queue);
     if (rc == 0 && commit->expected.key.p)
@@ -130,7 +132,7 @@ static bool has_changes(const jobq_kv_commit *commit)
  * such as admitting a blocked job, or the queue could never drain. */
 static bool adds_new_work(const jobq_kv_commit *commit)
 {
-    if (commit->helps_to_drain)
+    if (commit->helps_to_drain) /* the caller says that it only advances stored work */
         return false;
     if (commit->must_fit) /* only new jobs have to fit into the queue */
         return true;

@@ -6,7 +6,8 @@
  *
  * Only one worker at a time may run the coordinator for a queue. The read therefore also takes the
  * queue's claim, a lock that has a token and expires. kv_commit.c later stores the changes and
- * releases the claim. With a token of 0, this is a plain read that takes no claim.
+ * releases the claim. The caller chooses the token, params->claim. If it is 0, this is a plain read
+ * that takes no claim.
  */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
@@ -64,15 +65,23 @@ static bool must_wait_for_claim(const jobq_kv_read *params, const sqlite_queue_s
     return params->claim && is_claimed && !params->force;
 }
 
-static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
+/* Reads the queue's row, and sets params->now_ms and params->claim_refused. */
+static int check_claim(sqlite_store *store, jobq_kv_read *params, bool create_queue,
+                       sqlite_queue_state *queue)
 {
-    sqlite_queue_state queue;
     int rc;
 
     params->now_ms = jobq__sqlite_clock_ms(store);
-    rc = jobq__sqlite_read_queue_state(store, params->queue, /* create */ params->claim != 0,
-                                       params->now_ms, &queue);
-    params->claim_refused = must_wait_for_claim(params, &queue);
+    rc = jobq__sqlite_read_queue_state(store, params->queue, create_queue, params->now_ms, queue);
+    params->claim_refused = must_wait_for_claim(params, queue);
+    return rc;
+}
+
+static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
+{
+    sqlite_queue_state queue;
+    int rc = check_claim(store, params, /* create_queue */ params->claim != 0, &queue);
+
     if (rc < 0 || params->claim_refused)
         return rc;
 
@@ -80,8 +89,11 @@ static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
         rc = jobq__sqlite_execute(store, SQL_TAKE_CLAIM,
                                   ARGS(INTEGER(queue.id), INTEGER(params->claim),
                                        INTEGER(params->claim_ms), INTEGER(params->now_ms)));
+
+    /* The coordinator's previous run has stored when it must run again, and JOBQ_QUEUE_* flags. */
     params->wake_at_ms = queue.wake_at_ms;
     params->flags = queue.status.flags;
+
     for (size_t i = 0; i < params->key_count && rc == 0; i++)
         rc = jobq__sqlite_select_bytes(store, SQL_GET_KEY,
                                        ARGS(INTEGER(queue.id), BLOB(params->keys[i].key)),
@@ -105,10 +117,7 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
     } else {
         /* Look at the claim before taking SQLite's write lock, which the claim's holder needs for
          * its commit. claim_and_read checks again under the lock. */
-        params->now_ms = jobq__sqlite_clock_ms(store);
-        rc = jobq__sqlite_read_queue_state(store, params->queue, /* create */ false, params->now_ms,
-                                           &queue);
-        params->claim_refused = must_wait_for_claim(params, &queue);
+        rc = check_claim(store, params, /* create_queue */ false, &queue);
         if (rc < 0 || params->claim_refused)
             return jobq__sqlite_leave(store, rc);
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);

@@ -131,6 +131,8 @@ int jobq__sqlite_workers(void *store, jobq_batch *out)
 
     if (rc < 0)
         return rc;
+    /* A worker's running jobs are stored as one blob of tokens. The query divides its length by the
+     * size of a token to count them. */
     rows = jobq__sqlite_query(store, SQL_LIST_WORKERS,
                               ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
                                    INTEGER(sizeof(jobq_lease_token))));

@@ -4,15 +4,20 @@
  * lease has expired ready again (rescue.c), and deletes jobs whose retention has ended. It takes
  * the write lock only if there is work to do.
  *
- * Every worker calls it when it is due. One call handles at most params->limit jobs. `seq` is a
- * job's primary key.
+ * Every worker calls it when it is due. One call handles at most params->limit jobs. Just after an
+ * outage, params->allow_rescue is false, because healthy workers could not renew their leases
+ * during it. `seq` is a job's primary key.
  */
 #include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
 #include "driver/sqlite/sql/queries/rescue.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-enum { QUEUE_CHECK_INTERVAL_MS = 3600000, CLEANUP_INTERVAL_US = 5000000, CLEANUP_ROWS = 500 };
+enum {
+    CLEANUP_INTERVAL_US = 5000000,     /* how often a connection looks for work for clean_up */
+    QUEUE_CHECK_INTERVAL_MS = 3600000, /* how often each queue is checked for being unused */
+    QUEUES_PER_CLEANUP = 500
+};
 
 /* Makes the due jobs that have a group (such as a customer) blocked instead of ready, because they
  * must first pass the concurrency and rate limits of that group. */
@@ -76,18 +81,18 @@ static int poll_for_cleanup(sqlite_store *store, int64_t now_ms)
     return found ? found : jobq__sqlite_find_ownerless_job(store, &seq);
 }
 
-/* Examines up to CLEANUP_ROWS queues and deletes the unused ones. Then rescues ownerless jobs,
- * whose worker's record is missing. */
+/* Deletes unused queues: one statement checks the queues whose turn has come and marks the unused
+ * ones, and another deletes those. Then rescues ownerless jobs, whose worker has no record. */
 static int clean_up(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = params->now_ms;
-    int rc = jobq__sqlite_execute(
-        store, SQL_CHECK_QUEUES,
-        ARGS(INTEGER(now_ms), INTEGER(now_ms + QUEUE_CHECK_INTERVAL_MS), INTEGER(CLEANUP_ROWS)));
+    int rc = jobq__sqlite_execute(store, SQL_CHECK_QUEUES,
+                                  ARGS(INTEGER(now_ms), INTEGER(now_ms + QUEUE_CHECK_INTERVAL_MS),
+                                       INTEGER(QUEUES_PER_CLEANUP)));
 
     if (rc < 0)
         return rc;
-    params->more = sqlite3_changes(store->db) == CLEANUP_ROWS;
+    params->more = sqlite3_changes(store->db) == QUEUES_PER_CLEANUP;
     if (params->more)
         store->cleanup_checked_us = 0; /* the next call continues at once */
     rc = jobq__sqlite_execute(store, SQL_DELETE_UNUSED_QUEUES, NO_ARGS);
@@ -121,8 +126,9 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
 static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_suspended_ms(store) : 0;
+    const bool include_leases = params->allow_rescue && suspended_ms == 0;
     const int rc =
-        jobq__sqlite_next_due(store, params->allow_rescue && suspended_ms == 0,
+        jobq__sqlite_next_due(store, include_leases,
                               /* except_worker */ 0, params->now_ms, &params->next_due_ms);
 
     if (rc == 0 && suspended_ms)
@@ -130,11 +136,11 @@ static int set_next_due(sqlite_store *store, jobq_maintenance *params)
     return rc;
 }
 
-static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool cleanup)
+static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool is_cleanup_due)
 {
     int rc = jobq__sqlite_promote_due_jobs(store, params);
 
-    if (rc == 0 && cleanup)
+    if (rc == 0 && is_cleanup_due)
         rc = clean_up(store, params);
     if (rc == 0 && params->allow_rescue && jobq__sqlite_rescue_suspended_ms(store) == 0)
         rc = jobq__sqlite_rescue_expired_workers(store, params);
@@ -145,8 +151,8 @@ static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool c
 
 int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
 {
-    bool has_due_work;
-    int cleanup, rc = jobq__sqlite_enter(store);
+    bool is_cleanup_due, has_due_work;
+    int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
@@ -154,14 +160,18 @@ int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
     params->now_ms = jobq__sqlite_clock_ms(store);
     params->handled = 0;
     params->more = false;
-    cleanup = poll_for_cleanup(store, params->now_ms);
-    rc = cleanup < 0 ? cleanup : set_next_due(store, params);
-    has_due_work = rc == 0 && params->next_due_ms != 0 && params->next_due_ms <= params->now_ms;
-    if (rc < 0 || (!cleanup && !has_due_work))
+    rc = poll_for_cleanup(store, params->now_ms);
+    is_cleanup_due = rc > 0;
+    rc = rc < 0 ? rc : set_next_due(store, params);
+    if (rc < 0)
         return jobq__sqlite_leave(store, rc);
+
+    has_due_work = params->next_due_ms != 0 && params->next_due_ms <= params->now_ms;
+    if (!is_cleanup_due && !has_due_work)
+        return jobq__sqlite_leave(store, 0);
 
     /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
-    rc = rc ? rc : run_maintenance(store, params, cleanup);
+    rc = rc ? rc : run_maintenance(store, params, is_cleanup_due);
     return jobq__sqlite_leave_transaction(store, rc);
 }

@@ -3,9 +3,9 @@
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
  * distinguish a duplicate id from a key conflict run only after an insert fails (push_conflict.c).
  *
- * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed or
- * jobqueue_blocked. A job is blocked if it has a group (such as a customer), until the limits of
- * that group let it run.
+ * A waiting job has a row in jobqueue_job, and an "index entry": a small row with its position
+ * in the table jobqueue_ready, jobqueue_delayed or jobqueue_blocked. A job is blocked if it has a
+ * group (such as a customer), until the limits of that group let it run.
  *
  * Consecutive jobs of a bulk push get consecutive primary keys (`seq`). Their index entries are
  * collected as a range and inserted by one statement.
@@ -96,7 +96,8 @@ static int take_capacity(sqlite_store *store, const jobq_push *item, int64_t que
     return rc < 0 ? rc : jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);
 }
 
-/* Adds the job that was just inserted to the pending range, or deletes it if the queue is full. */
+/* Adds the job that was just inserted to the pending range, or deletes it if the queue is full.
+ * Inserting first lets a duplicate be reported as such even in a full queue. */
 static int index_or_reject_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                                int64_t now_ms, entry_range *pending)
 {
@@ -149,6 +150,8 @@ static int64_t due_time(const jobq_push *item, int64_t now_ms)
     return item->delay_ms > 0 ? now_ms + item->delay_ms : now_ms;
 }
 
+/* Inserts the job or handles its conflict, and sets item->result. If an expired job had the same
+ * id, this only deletes that job and sets *can_retry_out. */
 static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t now_ms,
                       entry_range *pending, bool *can_retry_out)
 {
@@ -169,8 +172,6 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
                                                        can_retry_out);
 }
 
-/* Pushes one job. If an expired job had its id, the first attempt deletes that job and a second
- * attempt follows. */
 static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_range *pending)
 {
     bool can_retry = false;

@@ -12,6 +12,7 @@
 #include "util/alloc.h"
 #include "util/buf.h"
 
+/* How long a dead worker's record stays, so that it learns of the rescue if it does return. */
 enum { RESCUED_WORKER_RETENTION_MS = 3600000 };
 
 typedef struct {
@@ -21,6 +22,26 @@ typedef struct {
     jobq__buf crash_entry; /* history entry for a rescue that counts as a crash; empty = none */
 } expired_worker;
 
+/* Builds the entry for a job's history that says which worker crashed. The driver does not know the
+ * format of such entries, so the caller supplies the bytes before and after the worker's id:
+ *
+ *     crash_entry_head | the id's length (1 byte) | the id | crash_entry_tail */
+static void build_crash_entry(jobq__buf *entry, const jobq_maintenance *params, sqlite3_stmt *row,
+                              int id_column)
+{
+    size_t id_length;
+
+    jobq__buf_reset(entry);
+    if (!params->crash_entry_head.p)
+        return;
+
+    id_length = (size_t)sqlite3_column_bytes(row, id_column);
+    jobq__buf_add(entry, params->crash_entry_head.p, params->crash_entry_head.n);
+    jobq__buf_addc(entry, (char)id_length);
+    jobq__buf_add(entry, sqlite3_column_blob(row, id_column), id_length);
+    jobq__buf_add(entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
+}
+
 /* Iterates over the expired workers: overwrites *worker, which is initially zero, with the next
  * one. Returns 1, 0 if there is none, or an error. */
 static int next_expired_worker(sqlite_store *store, const jobq_maintenance *params,
@@ -29,7 +50,6 @@ static int next_expired_worker(sqlite_store *store, const jobq_maintenance *para
     enum { KEY, RUNNING, ID };
     sqlite_rows rows = jobq__sqlite_query(store, SQL_NEXT_EXPIRED_WORKER,
                                           ARGS(BOOT_AND_UPTIME(store), INTEGER(worker->key)));
-    jobq__buf *entry = &worker->crash_entry;
     size_t size;
     int rc = jobq__sqlite_next(&rows);
 
@@ -41,17 +61,8 @@ static int next_expired_worker(sqlite_store *store, const jobq_maintenance *para
     jobq__free(worker->running);
     worker->running = size ? jobq__memdup(sqlite3_column_blob(rows.stmt, RUNNING), size) : NULL;
     worker->running_count = size / sizeof(jobq_lease_token);
-    /* The history entry is the caller's template with the length-prefixed worker id inserted. */
-    jobq__buf_reset(entry);
-    if (params->crash_entry_head.p) {
-        const size_t id_length = (size_t)sqlite3_column_bytes(rows.stmt, ID);
-
-        jobq__buf_add(entry, params->crash_entry_head.p, params->crash_entry_head.n);
-        jobq__buf_addc(entry, (char)id_length);
-        jobq__buf_add(entry, sqlite3_column_blob(rows.stmt, ID), id_length);
-        jobq__buf_add(entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
-    }
-    if (entry->failed || (size && !worker->running))
+    build_crash_entry(&worker->crash_entry, params, rows.stmt, ID);
+    if (worker->crash_entry.failed || (size && !worker->running))
         rc = jobq__error_nomem();
     return jobq__sqlite_end_query(&rows, rc);
 }
@@ -71,12 +82,13 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
 static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq, bool running,
                       jobq_slice crash_entry)
 {
+    const bool logs_crashes = crash_entry.p != NULL;
     int64_t crashed = false;
-    int rc = jobq__sqlite_select_integer(store, SQL_RESCUE_JOB,
-                                         ARGS(INTEGER(seq), INTEGER(running),
-                                              INTEGER(params->stalls_per_crash),
-                                              INTEGER(crash_entry.p != NULL)),
-                                         &crashed);
+    int rc =
+        jobq__sqlite_select_integer(store, SQL_RESCUE_JOB,
+                                    ARGS(INTEGER(seq), INTEGER(running),
+                                         INTEGER(params->stalls_per_crash), INTEGER(logs_crashes)),
+                                    &crashed);
 
     params->handled++;
     if (rc == 0 && crashed)

@@ -7,7 +7,8 @@
  * A jobq_exchange is a worker's request to acknowledge finished jobs and fetch new ones, in one
  * transaction (exchange.c). This file does the fetching. The worker asks for at most `want` jobs
  * and `want_bytes` of payload (no byte limit if 0). Only `want_rescued` of the jobs may be rescued
- * ones, which is why those have their own table.
+ * ones, because such a job may be what crashed its previous worker. The separate table lets a fetch
+ * skip any further rescued jobs.
  */
 #include "driver/sqlite/sql/queries/repair.sql.inc"
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
@@ -153,6 +154,7 @@ static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue_name)
     job->was_rescued = scan->is_rescued;
 
     job->state = JOBQ_RESERVED;
+    /* Only the MySQL driver needs uses_journal in its tokens. */
     job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
     /* Count this delivery. The stored values are incremented only when the reservation ends. */
     job->counters.deliveries++;
@@ -225,7 +227,7 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
     fetch_state state = {.store = store,
                          .exchange = exchange,
                          .worker = worker,
-                         .nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */)};
+                         .nonce = (int64_t)(jobq__rng_u64() >> 2 /* never negative */)};
     int rc = 0;
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)

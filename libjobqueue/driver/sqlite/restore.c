@@ -13,15 +13,15 @@
 
 /* Adds a job to the table of jobs that wait for a limit. A trigger counts each insert into that
  * table in the journal, as an "arrival". The other store has counted this job already, so the new
- * arrival is deleted again. */
+ * arrival is deleted again, in the same way as one that has been processed. */
 static int add_to_blocked(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
 {
     const jobq_journal_entry arrival = {.group = job->group, .count = 1};
-    const jobq_kv_commit deletion = {.arrivals = &arrival, .arrival_count = 1};
+    const jobq_kv_commit processed = {.arrivals = &arrival, .arrival_count = 1};
     const int rc = jobq__sqlite_execute(store, SQL_ADD_TO_BLOCKED,
                                         ARGS(INTEGER(seq), INTEGER(job->goes_first)));
 
-    return rc ? rc : jobq__sqlite_update_journal(store, queue, &deletion);
+    return rc ? rc : jobq__sqlite_update_journal(store, queue, &processed);
 }
 
 /* Adds the job to the table of its state. Done and dead jobs have no such table, and neither has a
@@ -48,23 +48,24 @@ static int restore_job(sqlite_store *store, int64_t queue, const jobq_record *jo
     enum { QUEUE = JOBQ__SQL_JOB_VALUES, HAS_DETAIL, COUNT };
     const bool has_detail = job->error.p || job->stored_result.p || job->history_count;
     jobq_param values[COUNT] = {[QUEUE] = INTEGER(queue), [HAS_DETAIL] = INTEGER(has_detail)};
-    jobq_param seq;
+    int64_t seq;
     int rc;
 
     jobq__sql_job_values(job, values);
     rc = jobq__sqlite_execute(store, SQL_RESTORE_JOB, (sqlite_args){values, COUNT});
-    seq = INTEGER(sqlite3_last_insert_rowid(store->db));
+    seq = sqlite3_last_insert_rowid(store->db);
     if (rc == 0 && job->error.p)
-        rc = jobq__sqlite_execute(store, SQL_SET_ERROR, ARGS(seq, BLOB(job->error)));
+        rc = jobq__sqlite_execute(store, SQL_SET_ERROR, ARGS(INTEGER(seq), BLOB(job->error)));
     if (rc == 0 && job->stored_result.p)
-        rc = jobq__sqlite_execute(store, SQL_SET_RESULT, ARGS(seq, BLOB(job->stored_result)));
+        rc = jobq__sqlite_execute(store, SQL_SET_RESULT,
+                                  ARGS(INTEGER(seq), BLOB(job->stored_result)));
     for (size_t i = 0; i < job->history_count && rc == 0; i++)
-        rc = jobq__sqlite_add_history(store, seq.integer, job->history[i]);
+        rc = jobq__sqlite_add_history(store, seq, job->history[i]);
     for (size_t i = 0; i < job->attachment_count && rc == 0; i++)
         rc = jobq__sqlite_execute(store, SQL_PUT_ATTACHMENT,
-                                  ARGS(values[QUEUE], seq, BLOB(job->attachments[i].key),
+                                  ARGS(INTEGER(queue), INTEGER(seq), BLOB(job->attachments[i].key),
                                        BLOB(job->attachments[i].value)));
-    return rc ? rc : add_to_state_table(store, queue, seq.integer, job);
+    return rc ? rc : add_to_state_table(store, queue, seq, job);
 }
 
 static int restore_journal_entry(sqlite_store *store, int64_t queue,

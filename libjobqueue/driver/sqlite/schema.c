@@ -53,15 +53,19 @@ static int query_integer(sqlite_store *store, const char *sql)
 static int read_versions(sqlite_store *store, jobq__schema *schema)
 {
     const int has_tables = query_integer(store, SQL_HAS_TABLES);
+    int version, compatible_version;
 
     *schema = (jobq__schema){0};
     if (has_tables <= 0)
         return has_tables;
-    schema->version = query_integer(store, SQL_GET_SCHEMA_VERSION);
-    if (schema->version <= 0)
-        return (int)schema->version;
-    schema->compatible_version = query_integer(store, SQL_GET_COMPATIBLE_VERSION);
-    return schema->compatible_version < 0 ? (int)schema->compatible_version : 0;
+    version = query_integer(store, SQL_GET_SCHEMA_VERSION);
+    if (version <= 0)
+        return version;
+    compatible_version = query_integer(store, SQL_GET_COMPATIBLE_VERSION);
+    if (compatible_version < 0)
+        return compatible_version;
+    *schema = (jobq__schema){.version = version, .compatible_version = compatible_version};
+    return 0;
 }
 
 /* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER (but usable) or an
@@ -94,8 +98,8 @@ int jobq__sqlite_migrate(sqlite_store *store)
     if (rc < 0)
         return rc;
 
-    state =
-        read_and_classify(store, &schema); /* another process may have migrated in the meantime */
+    /* Another process may have migrated while this one waited for the lock. */
+    state = read_and_classify(store, &schema);
     if (state < 0)
         rc = state;
     else if (state == JOBQ__SCHEMA_OUTDATED &&
@@ -122,8 +126,10 @@ int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *rep
     return rc ? rc : jobq__schema_diagnose(schema, "sqlite", report);
 }
 
-/* Returns the length of the first statement, or 0. It need not end at the first semicolon, because
- * the body of a trigger contains some. */
+/* ---- in the application's transaction -------------------------------------------------------- */
+
+/* Returns the length of the first statement, or 0, so that the schema can be created one statement
+ * at a time. The first semicolon need not be the end, because the body of a trigger has some. */
 static size_t statement_length(const char *sql)
 {
     for (const char *end = strchr(sql, ';'); end; end = strchr(end + 1, ';')) {
@@ -164,7 +170,27 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .statement_length = statement_length,
 };
 
+/* ---- planner statistics ---------------------------------------------------------------------- */
+
 enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
+
+/* Deletes the stored statistics, and makes the connection forget those that it has loaded. Returns
+ * an SQLite result code. */
+static int delete_and_unload_statistics(sqlite_store *store, int64_t now_us)
+{
+    const int64_t call_deadline_us = store->deadline_us;
+    int code = SQLITE_OK;
+
+    /* Wait only briefly for the write lock, so that the caller's operation is not held up. */
+    store->deadline_us = now_us + STATISTICS_LOCK_TIMEOUT_US;
+    if (query_integer(store, SQL_COUNT_STATISTICS) > 0)
+        code = sqlite3_exec(store->db, SQL_DELETE_STATISTICS, NULL, NULL, NULL);
+    store->deadline_us = call_deadline_us;
+
+    sqlite3_exec(store->db, SQL_RELOAD_SCHEMA, NULL, NULL, NULL);
+    jobq__sqlite_finalize_statements(store);
+    return code;
+}
 
 /* Deletes the planner statistics of the queue's tables. The tables grow from empty to millions of
  * rows within seconds. With statistics from an application's ANALYZE, SQLite then scans tables that
@@ -173,7 +199,7 @@ enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
  * them only after connecting and after a schema change. */
 void jobq__sqlite_discard_statistics(sqlite_store *store)
 {
-    const int64_t now_us = jobq__clock_mono_us(), deadline_us = store->deadline_us;
+    const int64_t now_us = jobq__clock_mono_us();
     int cookie, code = SQLITE_OK;
 
     /* The cookie is SQLite's counter of schema changes. Our copy is 0 on a new connection. */
@@ -182,15 +208,8 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
 
     store->next_statistics_check_us = now_us + STATISTICS_INTERVAL_US;
     cookie = query_integer(store, SQL_GET_SCHEMA_COOKIE);
-    if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0) {
-        /* Wait only briefly for the write lock, so that the caller's operation is not held up. */
-        store->deadline_us = now_us + STATISTICS_LOCK_TIMEOUT_US;
-        if (query_integer(store, SQL_COUNT_STATISTICS) > 0)
-            code = sqlite3_exec(store->db, SQL_DELETE_STATISTICS, NULL, NULL, NULL);
-        store->deadline_us = deadline_us;
-        sqlite3_exec(store->db, SQL_RELOAD_SCHEMA, NULL, NULL, NULL);
-        jobq__sqlite_finalize_statements(store);
-    }
+    if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0)
+        code = delete_and_unload_statistics(store, now_us);
     /* After a failure, -1 differs from the real cookie, so the next check tries again. */
     store->schema_cookie = code == SQLITE_OK ? cookie : -1;
 }

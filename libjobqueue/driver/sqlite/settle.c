@@ -2,9 +2,10 @@
  *
  * Records the outcomes that a worker reports for its reserved jobs, which are called settlements:
  * done, retry, requeue (return to the old position), block (wait for a limit) or dead. exchange.c
- * calls this within its transaction.
+ * calls jobq__sqlite_settle, at the end of this file, within its transaction. Reports about a job
+ * that is still running, such as its progress, arrive the same way (update_reserved).
  *
- * A settlement first deletes the reservation that matches its lease token, and changes the job only
+ * The reservation that matches the lease token is deleted first, and the job is changed only
  * if that succeeds. A worker that has lost its lease therefore changes nothing. The token consists
  * of the job's primary key (seq) and a random number (nonce).
  *
@@ -69,8 +70,9 @@ static int store_error_result_and_history(sqlite_store *store, const jobq_settle
     return rc ? rc : jobq__sqlite_add_history(store, seq, settlement->history);
 }
 
-/* Deletes the job, or keeps it as done for keep_ms. A tombstone is a done job without its body,
- * which is kept only to detect a repeated push of its id. */
+/* Deletes the job, or keeps it as done for keep_ms. A tombstone is a done job without its body and
+ * its saved intermediate results (attachments). It is kept only to detect a repeated push of its
+ * id. */
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {

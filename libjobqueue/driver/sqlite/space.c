@@ -64,10 +64,12 @@ void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
 void jobq__sqlite_grow_reserve_file(sqlite_store *store)
 {
     const int64_t current = file_size(store->reserve_path);
-    const int64_t wanted = current < MAX_RESERVE ? 2 * database_size(store) : 0;
-    int64_t size = MIN_RESERVE;
+    int64_t wanted, size = MIN_RESERVE;
     int fd;
 
+    if (current >= MAX_RESERVE)
+        return;
+    wanted = 2 * database_size(store);
     while (size < wanted && size < MAX_RESERVE)
         size *= 2;
     if (current >= size || jobq__sqlite_free_bytes(store) / 3 < (uint64_t)size)

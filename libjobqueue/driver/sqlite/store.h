@@ -33,38 +33,37 @@ typedef struct {
 } sqlite_queue;
 
 typedef struct sqlite_store {
-    /* The list of open stores, for the fork handlers. `link` is the address of the pointer to this
-     * one. */
-    struct sqlite_store *next, **link;
+    /* The connection, which is opened on first use (connect.c). */
+    sqlite3 *db;  /* NULL: not connected */
+    dev_t device; /* with `inode`, detects that the file was replaced */
+    ino_t inode;
+    sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
+    bool current_full_sync;      /* PRAGMA synchronous is FULL; each write transaction chooses */
+    int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 
-    /* The database, its write-ahead log (WAL), the index of that log, and the reserve file (see
-     * "Disk space" below). */
-    char *path, *wal_path, *shm_path, *reserve_path, *directory;
-    bool migrate, full_sync; /* options: create or upgrade the schema; fsync each commit */
-    int64_t timeout_ms;
+    /* Set once, when the handle is created (driver.c). */
+    char *path, *directory;    /* of the database */
+    char *wal_path, *shm_path; /* its write-ahead log (WAL), and the index of that log */
+    char *reserve_path;        /* see "Disk space" below */
+    bool migrate;              /* create or upgrade the schema automatically */
+    bool full_sync;            /* fsync the commits that must not be lost */
+    int64_t timeout_ms;        /* how long one call may wait for locks */
     char boot_id[37]; /* the UUID of the current boot; leases from earlier boots have expired */
 
     /* A `memory:` store has no files. Its data lasts as long as its connection. */
     bool in_memory;
     int64_t clock_offset_ms; /* how far a test has advanced the store's clock */
 
-    sqlite3 *db;  /* NULL: not connected */
-    dev_t device; /* with `inode`, detects that the file was replaced */
-    ino_t inode;
-    sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
-    bool current_full_sync;                       /* the current value of PRAGMA synchronous */
-    int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
-
     /* Disk space. The reserve is a file that is deleted to make room on a full disk (space.c). */
     uint64_t free_bytes;        /* free disk space at the start of the write transaction */
     int wal_frames;             /* the length of the WAL after this connection's last commit */
     int reserve_checked_frames; /* wal_frames when the size of the reserve was last checked */
 
-    /* The current call. */
+    /* The current call, from jobq__sqlite_enter to jobq__sqlite_leave (call.c). */
     int in_use;          /* atomic: a call is in progress */
     bool broken;         /* drop the connection when the call ends */
-    bool disk_full;      /* checkpoint when the call ends */
-    int64_t deadline_us; /* monotonic */
+    bool disk_full;      /* make the WAL reusable (a checkpoint) when the call ends */
+    int64_t deadline_us; /* when to stop waiting for locks; monotonic */
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
      * deleted. */
@@ -73,16 +72,21 @@ typedef struct sqlite_store {
     sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
     size_t queue_cache_insertions;
 
-    /* For detecting that the write lock was held for long (slow_lock.c). Monotonic; 0 = never. */
-    int64_t lock_requested_us; /* when the first of several timed-out waits for the lock began */
-    int64_t lock_acquired_us;  /* when the current transaction got the write lock */
-    int64_t rescues_suspended_at_us; /* when such a delay last suspended rescues */
+    /* While the write lock is held, workers cannot renew their leases and may appear dead. After a
+     * long wait for it, slow_lock.c therefore briefly suspends rescues, which take back the jobs of
+     * dead workers. These times are monotonic; 0 = none. */
+    int64_t lock_requested_us;       /* since when all attempts to get the lock have failed */
+    int64_t lock_acquired_us;        /* when the current transaction got the lock */
+    int64_t rescues_suspended_at_us; /* when the latest suspension began */
 
     int64_t cleanup_checked_us; /* when maintenance last looked for unused queues; monotonic */
 
-    /* For jobq__sqlite_discard_statistics, which has work only after a schema change. */
+    /* For discarding the query planner's statistics after each schema change (schema.c). */
     int64_t next_statistics_check_us; /* monotonic */
     int schema_cookie; /* PRAGMA schema_version at the last check; 0 = never, -1 = it failed */
+
+    /* The list of open stores (fork.c). `link` is the address of the pointer to this one. */
+    struct sqlite_store *next, **link;
 } sqlite_store;
 
 /* Returns the store's Unix time. */

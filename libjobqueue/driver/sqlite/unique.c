@@ -17,7 +17,8 @@
 #include "driver/sqlite/sqlite.h"
 
 typedef struct {
-    int64_t seq, enqueued_at_ms;
+    int64_t seq; /* its primary key */
+    int64_t enqueued_at_ms;
     bool is_successor, is_reserved, has_attachments;
     char id[JOBQ_ID_SIZE];
 } existing_job;
@@ -72,6 +73,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
                  INTEGER(jobq__sql_rank(item->priority)), BLOB(item->header), BLOB(item->body),
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group), INTEGER(item->tracked)));
+    /* Delete the old job's data: its progress, which is stored as its result, and its attachments.
+     * Only a successor can have any attachments here. */
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
     if (rc == 0 && job->has_attachments)
         rc = jobq__sqlite_delete_attachments(store, job->seq);

@@ -16,6 +16,7 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
     int rc = fresh ? jobq__sqlite_delete_attachments(store, seq) : 0;
 
+    /* A cancelled job has stopped counting against the queue's capacity, and now counts again. */
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_USE_CAPACITY, ARGS(INTEGER(seq)));
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
@@ -33,19 +34,23 @@ static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *e
 }
 
 /* Applies the action to the job params->ids[i], or stores in params->results[i] why it cannot.
- * Returns an error only if the database fails. The optional fence is the job's delivery count as
- * the caller read it; a job that has run since then counts as not found. */
+ * Returns an error only if the database fails. These parameters restrict the action:
+ *
+ *     states      a bit mask of the states that the job may have
+ *     only_plain  refuse a job that belongs to a batch or chain, or has attachments
+ *     fences      optional: each job's delivery count as the caller read it. A job that has run
+ *                 since then counts as not found. */
 static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
 {
     enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
+    const int64_t max_fence = params->fences ? params->fences[i] : INT64_MAX;
     int64_t job[COLUMNS];
-    const int found =
-        jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
-                            ARGS(STRING(params->ids[i]), INTEGER(now_ms), INTEGER(params->action),
-                                 INTEGER(params->states), INTEGER(params->only_plain),
-                                 INTEGER(params->fences ? params->fences[i] : INT64_MAX)),
-                            job, COLUMNS);
+    const int found = jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
+                                          ARGS(STRING(params->ids[i]), INTEGER(now_ms),
+                                               INTEGER(params->action), INTEGER(params->states),
+                                               INTEGER(params->only_plain), INTEGER(max_fence)),
+                                          job, COLUMNS);
 
     params->results[i] = found > 0 ? (int)job[REFUSAL_CODE] : JOBQ_ENOTFOUND;
     if (found < 0)

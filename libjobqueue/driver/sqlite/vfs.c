@@ -46,8 +46,9 @@ typedef struct {
     const char *path; /* owned by SQLite */
     int fd, lock_level;
     int shm_fd; /* -1 if not open */
-    bool shm_read_only, shm_attached;
-    char **chunks; /* consecutive mappings of the -shm file */
+    bool shm_read_only;
+    bool shm_attached; /* this connection has locked SHM_IN_USE_BYTE and its inode's byte */
+    char **chunks;     /* consecutive mappings of the -shm file */
     size_t chunk_count, chunk_size;
 } database_file;
 
@@ -153,30 +154,46 @@ static int set_lock(int fd, int type, off_t start, off_t length)
     return errno == EAGAIN || errno == EACCES || errno == EINTR ? SQLITE_BUSY : SQLITE_IOERR_LOCK;
 }
 
-/* Raises the lock to `level`. SQLite's levels ascend: NONE, SHARED, RESERVED, PENDING, EXCLUSIVE.
- * SHARED is a read lock on the shared range, and EXCLUSIVE is a write lock on it. PENDING is never
- * requested; it is the state of a writer that waits for readers to finish. */
+/* A reader locks the pending byte only briefly. That fails while a writer is waiting. */
+static int lock_shared(const database_file *file)
+{
+    int code = set_lock(file->fd, F_RDLCK, PENDING_BYTE, 1);
+
+    if (code != SQLITE_OK)
+        return code;
+    code = set_lock(file->fd, F_RDLCK, SHARED_START, SHARED_LENGTH);
+    set_lock(file->fd, F_UNLCK, PENDING_BYTE, 1);
+    return code;
+}
+
+/* A writer keeps the pending byte even if readers still hold the shared range. No new reader can
+ * then start, so a later attempt will succeed. */
+static int lock_exclusive(database_file *file)
+{
+    const int code = set_lock(file->fd, F_WRLCK, PENDING_BYTE, 1);
+
+    if (code != SQLITE_OK)
+        return code;
+    file->lock_level = SQLITE_LOCK_PENDING;
+    return set_lock(file->fd, F_WRLCK, SHARED_START, SHARED_LENGTH);
+}
+
+/* Raises the lock to `level`. SQLite's levels ascend: NONE, SHARED (reading), RESERVED (about to
+ * write), PENDING (waiting for readers; never requested) and EXCLUSIVE (writing). */
 static int file_lock(sqlite3_file *base, int level)
 {
     database_file *file = file_of(base);
-    const int type = level == SQLITE_LOCK_SHARED ? F_RDLCK : F_WRLCK;
     int code;
 
     if (level <= file->lock_level)
         return SQLITE_OK;
-    if (level == SQLITE_LOCK_RESERVED) {
-        code = set_lock(file->fd, type, RESERVED_BYTE, 1);
-    } else {
-        /* A writer keeps the pending byte while it waits, which keeps new readers out. */
-        code = set_lock(file->fd, type, PENDING_BYTE, 1);
-        if (code != SQLITE_OK)
-            return code;
-        code = set_lock(file->fd, type, SHARED_START, SHARED_LENGTH);
-        if (level == SQLITE_LOCK_SHARED)
-            set_lock(file->fd, F_UNLCK, PENDING_BYTE, 1);
-        else
-            file->lock_level = SQLITE_LOCK_PENDING;
-    }
+
+    if (level == SQLITE_LOCK_SHARED)
+        code = lock_shared(file);
+    else if (level == SQLITE_LOCK_RESERVED)
+        code = set_lock(file->fd, F_WRLCK, RESERVED_BYTE, 1);
+    else
+        code = lock_exclusive(file);
     if (code == SQLITE_OK)
         file->lock_level = level;
     return code;
@@ -254,7 +271,10 @@ static int shm_open_file(database_file *file)
 
 /* Each connection locks a byte of the -shm file whose offset depends on its database's inode. If
  * the database is replaced, other processes can thus tell that the -shm file belongs to the old
- * one. */
+ * one.
+ *
+ * The + 1 keeps the range before the byte from being empty. That range is tested below, and a
+ * length of 0 would mean "to the end of the file". */
 static off_t inode_lock_offset(ino_t database_inode)
 {
     return SHM_INODE_LOCKS_START + 1 + (off_t)(database_inode % SHM_INODE_LOCKS_LENGTH);
@@ -332,7 +352,7 @@ static int shm_map_chunk(database_file *file, bool extend)
         return SQLITE_DONE;
 
     /* Allocate every new block now, by writing its last byte: on a full disk, writing to a mapped
-     * hole raises SIGBUS. */
+     * hole raises SIGBUS. The `|` rounds up to the last byte of a block. */
     for (off_t last = st.st_size | (BLOCK_BYTES - 1); last < end; last += BLOCK_BYTES)
         if (write_all(file->shm_fd, "", 1, last) != SQLITE_OK)
             return SQLITE_IOERR_SHMSIZE;
@@ -359,10 +379,11 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
     int code = file->shm_fd < 0 ? shm_open_file(file) : SQLITE_OK;
 
     *out = NULL;
-    if (code == SQLITE_OK && !file->shm_attached)
+    if (code == SQLITE_OK && !file->shm_attached) {
         code = shm_attach(file);
-    if (code == SQLITE_OK && !file->shm_attached)
-        code = shm_lock_inode_byte(file);
+        if (code == SQLITE_OK)
+            code = shm_lock_inode_byte(file);
+    }
     if (code != SQLITE_OK)
         return code;
 

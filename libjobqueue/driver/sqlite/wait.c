@@ -119,7 +119,7 @@ typedef struct {
 } wait_state;
 
 /* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
- * nothing was found, or an error. */
+ * nothing was found, or an error. Also sets state->due_ms, at which the wait will end. */
 static int find_wake_reason(sqlite_store *store, wait_state *state)
 {
     const jobq_wait *params = state->params;
@@ -136,8 +136,10 @@ static int find_wake_reason(sqlite_store *store, wait_state *state)
         return has_work;
     if (has_work)
         return JOBQ_WAIT_JOBS;
+
+    /* A producer that only waits for a result must not wake because some delayed job is due. */
     if (params->job.p && params->queue_count == 0)
-        state->due_ms = 0; /* a caller that waits for one job ignores other due jobs */
+        state->due_ms = 0;
     if (params->control_version && control_version != *params->control_version)
         return JOBQ_WAIT_CONTROL;
     return 0;
@@ -169,10 +171,10 @@ int jobq__sqlite_wait(void *store, const jobq_wait *params)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     const int64_t timeout_ms = params->timeout_ms < 0 ? INT64_MAX : params->timeout_ms;
-    const int64_t max_ms = jobq__min(jobq__max(params->poll_ms, 1), MAX_INTERVAL_MS);
+    const int64_t max_interval_ms = jobq__min(jobq__max(params->poll_ms, 1), MAX_INTERVAL_MS);
     wait_state state = {.params = params};
 
-    for (int64_t interval_ms = 1;; interval_ms = jobq__min(2 * interval_ms, max_ms)) {
+    for (int64_t interval_ms = 1;; interval_ms = jobq__min(2 * interval_ms, max_interval_ms)) {
         const int64_t now_ms = jobq__clock_mono_ms();
         const int64_t left_ms = timeout_ms - (now_ms - start_ms);
         const int rc = jobq__sqlite_enter(store);
