@@ -71,7 +71,7 @@ void jobq_conf_free(jobq_conf *conf)
 void jobq_conf_set_style(jobq_conf *conf, int style)
 {
     if (conf->style != style)
-        conf->cached_option = NULL;
+        conf->cached_option = NULL; /* the name that was looked up last may now be misspelled */
     conf->style = conf->merged_style = style;
 }
 
@@ -97,7 +97,8 @@ void jobq_conf_reset(jobq_conf *conf)
  * only the options that both scopes share are copied. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
 {
-    /* These fields record where the options came from, such as the command line. */
+    /* The result remembers whether the overrides came from the command line, so that later errors
+     * say --max-time, for example, and the worker checks the queue names for typos. */
     conf->merged_style = overrides->merged_style;
     conf->is_work_command |= overrides->is_work_command;
     conf->check_queue_names |= overrides->check_queue_names;

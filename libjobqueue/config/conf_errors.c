@@ -16,6 +16,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* For example: option "priority" must be an integer from 0 to 9, got "high". */
 int jobq__conf_fail_invalid_value(const jobq_conf *conf, const jobq__option *option, const char *p,
                                   size_t n)
 {
@@ -25,13 +26,14 @@ int jobq__conf_fail_invalid_value(const jobq_conf *conf, const jobq__option *opt
         option->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
     /* A range such as "auto, or 0 to 100" cannot follow the words "an integer from". */
     const bool range_has_keyword = option->keywords && option->type == JOBQ__TYPE_INT;
+    const char *range_prefix = range_has_keyword ? "" : jobq__type_info[option->type].range_prefix;
+    const char *units_hint = suggests_units ? ", or " JOBQ__DURATION_FORMAT : "";
 
     jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_invalid(
-        styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"", styled_name,
-        range_has_keyword ? "" : jobq__type_info[option->type].range_prefix, option->range,
-        suggests_units ? ", or " JOBQ__DURATION_FORMAT : "", printable, truncated ? "..." : "");
+    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"",
+                               styled_name, range_prefix, option->range, units_hint, printable,
+                               truncated ? "..." : "");
 }
 
 /* Describes the first scope in a mask of JOBQ_SCOPE_* bits. The names are in the order of the
@@ -62,6 +64,7 @@ struct name_iterator {
     char last[JOBQ__OPTION_NAME_SIZE]; /* holds the name that was returned last */
 };
 
+/* A callback for jobq__str_list. Returns the scope's i-th option name, or NULL past the end. */
 static const char *styled_name_at(void *user_data, size_t i)
 {
     struct name_iterator *iterator = user_data;
@@ -80,12 +83,12 @@ static int fail_without_suggestion(jobq_conf *conf, const char *name)
     struct name_iterator name_iterator = {.conf = conf};
     char allowed[700];
 
+    if (conf->scope != JOBQ_SCOPE_CONNECTION)
+        return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
+                                       name);
     jobq__str_list(allowed, sizeof(allowed), styled_name_at, &name_iterator);
-    return conf->scope == JOBQ_SCOPE_CONNECTION
-               ? jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
-                                         "unknown option \"%.64s\" (allowed: %s)", name, allowed)
-               : jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
-                                         name);
+    return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
+                                   "unknown option \"%.64s\" (allowed: %s)", name, allowed);
 }
 
 /* Options that the bindings handle themselves. They are listed here for spelling suggestions. */
@@ -96,18 +99,24 @@ static const struct {
                        {JOBQ_SCOPE_PUSH | JOBQ_SCOPE_SCHEDULE, "context"},
                        {JOBQ_SCOPE_PUSH, "guard"}};
 
+/* A callback for jobq__str_nearest. Returns the i-th of them in the set's scope, or NULL. */
 static const char *binding_option_at(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
+    size_t position = 0;
 
-    for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(binding_options); k++)
-        if (conf->scope & binding_options[k].scope && i-- == 0)
-            return binding_options[k].name;
+    for (size_t row = 0; row < JOBQ_ARRAY_LENGTH(binding_options); row++) {
+        if (!(binding_options[row].scope & conf->scope))
+            continue;
+        if (position == i)
+            return binding_options[row].name;
+        position++;
+    }
     return NULL;
 }
 
 /* Returns a similar name in the set's scope, or NULL. The search uses both the snake_case form and
- * the name as given, because to_snake() garbles upper-case names like READ_TIMOUT. */
+ * the name as given, because the snake_case form of an upper-case name like TRYS is t_r_y_s. */
 static const char *find_similar_option(jobq_conf *conf, const char *name, const char *snake)
 {
     const char *similar = jobq__str_nearest(snake, jobq__conf_next_name, conf);

@@ -58,6 +58,7 @@ static void to_snake(const char *name, char out[JOBQ__OPTION_NAME_SIZE])
 
     if (strncmp(name, "--", 2) == 0)
         name += 2;
+    /* Each character needs room for two bytes, because "T" becomes "_t". */
     for (; *name && used + 2 < JOBQ__OPTION_NAME_SIZE; name++) {
         char c = *name;
 
@@ -90,11 +91,19 @@ bool jobq__conf_is_option(const char *snake)
 const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
+    size_t position = 0;
 
-    for (size_t k = 0; k < jobq__option_count && jobq__options[k].category != JOBQ_OPTION_INTERNAL;
-         k++)
-        if ((jobq__options[k].scopes & conf->scope) && i-- == 0)
-            return jobq__options[k].name;
+    for (size_t row = 0; row < jobq__option_count; row++) {
+        const jobq__option *option = &jobq__options[row];
+
+        if (option->category == JOBQ_OPTION_INTERNAL)
+            break;
+        if (!(option->scopes & conf->scope))
+            continue;
+        if (position == i)
+            return option->name;
+        position++;
+    }
     return NULL;
 }
 

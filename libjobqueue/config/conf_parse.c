@@ -97,16 +97,21 @@ static int read_int(const target *t, const char *p, size_t n)
 static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
-    const bool is_number = t->option->type == JOBQ__TYPE_SECONDS
-                               ? jobq__duration_parse(p, n, /* unit_s */ 1, &value)
-                               : jobq__str_double(p, n, &value);
 
-    if (!is_number || !in_range(t->option, value))
+    if (!jobq__str_double(p, n, &value) || !in_range(t->option, value))
         return JOBQ_EINVAL;
-    if (t->option->type == JOBQ__TYPE_SECONDS)
-        *(int64_t *)t->field = to_ms(value);
-    else
-        *(double *)t->field = value;
+    *(double *)t->field = value;
+    return 0;
+}
+
+/* Parses seconds ("90") or a number with a unit ("5m"), and stores milliseconds. */
+static int read_duration(const target *t, const char *p, size_t n)
+{
+    double seconds;
+
+    if (!jobq__duration_parse(p, n, /* unit_s */ 1, &seconds) || !in_range(t->option, seconds))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = to_ms(seconds);
     return 0;
 }
 
@@ -137,10 +142,11 @@ static size_t capacity_of(const char *buffer)
 /* Copies the text into *field, which is NULL or a buffer from an earlier call. */
 static int set_string(char **field, jobq__arena *strings, const char *p, size_t n)
 {
+    enum { SPARE_BYTES = 32 }; /* doubling alone would leave a short string little room to grow */
     char *buffer = *field;
 
     if (!buffer || capacity_of(buffer) <= n)
-        buffer = allocate_buffer(strings, (n + 1 + PREFIX_SIZE) * 2); /* with room to grow */
+        buffer = allocate_buffer(strings, 2 * (n + 1) + SPARE_BYTES);
     if (!buffer)
         return jobq__error_nomem();
     memcpy(buffer, p, n);
@@ -160,6 +166,7 @@ static int read_string(const target *t, const char *p, size_t n)
     return set_string(t->field, t->strings, p, n);
 }
 
+/* An ENUM option stores the index of its keyword, whereas a KEYWORD option stores the text. */
 static int read_enum(const target *t, const char *p, size_t n)
 {
     int i = find_keyword(t->option->keywords, p, n);
@@ -251,10 +258,10 @@ static int add_valid_name(const jobq__option *option, jobq__names *list, jobq__a
 
 static int add_weight(jobq__weight_list *list, const char *p, size_t n)
 {
+    const bool is_full = list->count == JOBQ__WEIGHTS_MAX;
     int64_t value;
 
-    if (!jobq__str_int(p, n, &value) || value < 1 || value > JOBQ__WEIGHT_MAX ||
-        list->count == JOBQ__WEIGHTS_MAX)
+    if (!jobq__str_int(p, n, &value) || value < 1 || value > JOBQ__WEIGHT_MAX || is_full)
         return JOBQ_EINVAL;
     list->values[list->count++] = (uint16_t)value;
     return 0;
@@ -328,13 +335,13 @@ static int read_deadline(const target *t, const char *p, size_t n)
 
 static const struct {
     int (*read)(const target *t, const char *p, size_t n);
-    size_t size;
+    size_t size; /* of the option's field in jobq__settings */
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, sizeof(bool)},
     [JOBQ__TYPE_INT] = {read_int, sizeof(int64_t)},
     [JOBQ__TYPE_BYTES] = {read_int, sizeof(int64_t)},
     [JOBQ__TYPE_MEGABYTES] = {read_int, sizeof(int64_t)},
-    [JOBQ__TYPE_SECONDS] = {read_number, sizeof(int64_t)},
+    [JOBQ__TYPE_SECONDS] = {read_duration, sizeof(int64_t)},
     [JOBQ__TYPE_NUMBER] = {read_number, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, sizeof(char *)},
     [JOBQ__TYPE_KEYWORD] = {read_string, sizeof(char *)},

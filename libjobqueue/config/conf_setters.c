@@ -55,12 +55,14 @@ int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 
     if (!option)
         return jobq__error_code();
-    /* A whole number of up to 15 digits is faster to format as an integer. */
-    if (fabs(value) < 1e15 && value == floor(value) && option->type != JOBQ__TYPE_TIME)
-        snprintf(text, sizeof(text), "%lld", (long long)value);
+    if (option->type == JOBQ__TYPE_TIME)
+        jobq__format(text, sizeof(text), "@%.15g", value);
+    else if (fabs(value) < 1e15 && value == floor(value))
+        snprintf(text, sizeof(text), "%lld", (long long)value); /* faster than %g */
     else
-        jobq__format(text, sizeof(text), "%s%.15g", option->type == JOBQ__TYPE_TIME ? "@" : "",
-                     value);
+        jobq__format(text, sizeof(text), "%.15g", value);
+
+    /* The parser cannot reject a number for a string option, because it sees only the text. */
     if (option->type != JOBQ__TYPE_BOOL && !accepts_kind(option, JOBQ_INT))
         return jobq__conf_fail_invalid_value(conf, option, text, strlen(text));
     return jobq_conf_set(conf, name, text, strlen(text));
@@ -177,6 +179,8 @@ int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *ele
     return jobq_conf_add(conf, name, text, strlen(text));
 }
 
+/* The bindings use this for a duration that is a method's argument, as in release(delay), instead
+ * of an option. A positive one is never rounded to 0, which would mean "off" or "forever". */
 int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 {
     if (isnan(seconds) || seconds < 0 || seconds > 1e12)

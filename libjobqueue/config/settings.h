@@ -27,7 +27,7 @@ enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
 #define JOBQ__TEN_YEARS_MS ((int64_t)JOBQ__TEN_YEARS_S * 1000)
 
 enum { JOBQ__PRELOAD_AUTO = -1 };
-enum { JOBQ__BACKOFF_MAX = 16 };
+enum { JOBQ__BACKOFF_MAX = 16 }; /* delays in a list */
 
 /* Retry delays: either a list, or a base that doubles after each failure up to a cap. */
 typedef struct {
@@ -39,7 +39,7 @@ typedef struct {
 /* A deadline, either absolute or relative to the job's push or manual retry. */
 typedef struct {
     bool set, relative;
-    int64_t ms;
+    int64_t ms; /* a duration if `relative`, and otherwise a Unix time */
 } jobq__deadline_option;
 
 /* A list of names; owned by the conf. */
@@ -50,7 +50,10 @@ typedef struct {
 
 enum { JOBQ__TAGS_MAX = 16, JOBQ__TAG_MAX_BYTES = 128 };
 
-enum { JOBQ__WEIGHTS_MAX = 64, JOBQ__WEIGHT_MAX = 1000 };
+enum {
+    JOBQ__WEIGHTS_MAX = 64, /* the longest list */
+    JOBQ__WEIGHT_MAX = 1000 /* the highest value */
+};
 
 /* The weights of a worker's queues, in the order of the queues. */
 typedef struct {
@@ -60,11 +63,13 @@ typedef struct {
 /* Values of on_duplicate. The first two must match the drivers' JOBQ_DUPLICATE_* values. */
 enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_ERROR };
 
+/* The values of all options, grouped by scope. */
 typedef struct {
     /* connection */
     char *queue, *synchronous, *prefix, *schema, *ca, *cert, *key;
     int64_t max_payload, read_timeout_ms, connect_timeout_ms, history_mb;
     bool migrate, persistent, verify, listen;
+
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;
     int64_t record_starts_from;
@@ -74,6 +79,7 @@ typedef struct {
     jobq__names dont_retry, retry_on;
     int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
     int64_t async_concurrency; /* handler (Python) */
+
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
         recycle_memory_mb, max_memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms,
@@ -88,10 +94,12 @@ typedef struct {
     int recycle_scope; /* JOBQ__RECYCLE_* */
     int errors;        /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;
+
     /* schedule */
     char *cron, *timezone;
     int64_t every_ms;
     int missed, overlap; /* JOBQ__MISSED_*, JOBQ__OVERLAP_* */
+
     /* push */
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique, *group;
@@ -102,31 +110,37 @@ typedef struct {
     int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
     int64_t max_wait_ms, idempotent_for_ms;
     bool idempotent, track;
+
     /* limit */
     int64_t concurrency, rate, per_ms, weight;
     bool ordered;
-    /* flow */
+
+    /* flow (a batch or graph of jobs) */
     int on_failure; /* JOBQ__ON_FAILURE_* */
     int64_t keep_for_ms;
 } jobq__settings;
 
 enum { JOBQ__OPTIONS_MAX = 192 };
 
-/* `is_set` is indexed by field offset and marks the options that were set explicitly. The arena
- * `strings` owns all strings. */
 struct jobq_conf {
-    int scope;        /* JOBQ_SCOPE_* */
-    int style;        /* JOBQ_STYLE_*: max_time, maxTime or --max-time */
-    int merged_style; /* naming style of the most recently merged set, used in errors */
-    uint8_t is_set[sizeof(jobq__settings)];
-    uint8_t set_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
-    size_t set_count;
-    const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
-    char cached_name[32];
+    int scope;           /* JOBQ_SCOPE_* */
+    int style;           /* JOBQ_STYLE_*: max_time, maxTime or --max-time */
+    jobq__settings s;    /* the values; an unset option has its default, or NULL for a string */
+    jobq__arena strings; /* owns the strings in `s` */
+
+    /* The options that were set explicitly: as flags to test one, and as a list to visit all. */
+    uint8_t is_set[sizeof(jobq__settings)]; /* indexed by the offset of the option's field in `s` */
+    uint8_t set_rows[JOBQ__OPTIONS_MAX];    /* indexes into the table of conf_table.c */
+    size_t set_count;                       /* length of set_rows */
+
+    /* Where the options came from. A merge passes these on. */
+    int merged_style;       /* naming style of the most recently merged set, used in errors */
     bool is_work_command;   /* from the `work` command, where preload defaults to auto */
     bool check_queue_names; /* the queues were typed on the command line, so look for typos */
-    jobq__arena strings;
-    jobq__settings s; /* unset options have their default values */
+
+    /* The last lookup of an option by name, which setters often repeat. */
+    const struct jobq__option *cached_option; /* or NULL */
+    char cached_name[32];
 };
 
 /* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
@@ -141,8 +155,10 @@ bool jobq__conf_is_option(const char *snake);
 /* Returns the name of the i-th option of the conf's scope, or NULL past the end. It is a callback
  * for the spelling suggestions of jobq__str_nearest. */
 const char *jobq__conf_next_name(void *conf, size_t i);
+
+enum { JOBQ__OPTION_NAME_SIZE = 48 }; /* enough for a name in any style */
+
 /* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
-enum { JOBQ__OPTION_NAME_SIZE = 48 };
 const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out,
                                    size_t size);
 /* Formats an option name in the style of the last merged set, for errors found after merging. */

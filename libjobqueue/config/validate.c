@@ -50,16 +50,15 @@ int jobq__check_name(const char *p, size_t n)
                                  p, n);
 }
 
-/* Whether the text begins with a space, or with `end`, ends with one. The four spaces are ASCII,
- * no-break, em and ideographic. */
-static bool has_space_at(const char *p, size_t n, bool end)
+/* Whether the text begins or ends with an ASCII, no-break, em or ideographic space. */
+static bool has_outer_space(const char *p, size_t n)
 {
     static const char *const spaces[] = {" ", "\xc2\xa0", "\xe2\x80\x83", "\xe3\x80\x80"};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spaces); i++) {
         size_t k = strlen(spaces[i]);
 
-        if (n >= k && memcmp(end ? p + n - k : p, spaces[i], k) == 0)
+        if (n >= k && (memcmp(p, spaces[i], k) == 0 || memcmp(p + n - k, spaces[i], k) == 0))
             return true;
     }
     return false;
@@ -67,8 +66,7 @@ static bool has_space_at(const char *p, size_t n, bool end)
 
 int jobq__check_queue(const char *p, size_t n)
 {
-    if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_space_at(p, n, /* end */ false) &&
-        !has_space_at(p, n, /* end */ true))
+    if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_outer_space(p, n))
         return 0;
     return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }
@@ -101,12 +99,14 @@ int jobq__check_id(const char *p, size_t n)
     return valid ? 0 : fail_validation("id", JOBQ__ID_FORMAT, p, n);
 }
 
+/* The id of a flow (a batch or graph of jobs) has a fixed length and prefix. */
 bool jobq_id_is_flow(const char *id, size_t n)
 {
     return id && n == JOBQ_FLOW_ID_SIZE - 1 &&
            memcmp(id, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
 }
 
+/* Checks a deduplication key. Unlike a label, it may contain control characters. */
 int jobq__check_unique(const char *p, size_t n)
 {
     return n >= 1 && n <= 255 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
@@ -140,6 +140,7 @@ int jobq__check_path(const char *p, size_t n)
     return n >= 1 && n <= 4096 && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
+/* Checks the prefix of Redis keys. */
 int jobq__check_prefix(const char *p, size_t n)
 {
     return is_label(p, n, 128) ? 0 : JOBQ_EINVAL;

@@ -59,8 +59,6 @@ static int substitute_empty_store(jobq__cli *cli, const char *dsn)
 
 static bool may_create_store(const jobq__cli *cli)
 {
-    /* A service such as the dashboard may start before the workers have created the file. It may
-     * create the file itself, but only if the user has given a DSN. */
     if (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT)
         return !cli->queue->store->is_default;
     return cli->if_missing == JOBQ__IF_MISSING_WARN;
@@ -71,7 +69,9 @@ static bool may_create_store(const jobq__cli *cli)
  * - CREATE and WARN let the driver create the file, silently or with a notice.
  * - EMPTY reads from an empty store instead. Read-only commands must not create the file, because
  *   the path may be misspelled.
- * - FAIL is for monitoring commands, to which an empty store would look healthy. */
+ * - FAIL is for monitoring commands, to which an empty store would look healthy.
+ * - FAIL_IF_DEFAULT is WARN if the user has given a DSN, and otherwise FAIL. It is for services
+ *   such as the dashboard, which may start before the workers have created the file. */
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
@@ -106,7 +106,7 @@ static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const bool is_action = cli->command->run != jobq__cmd_jobs;
-    jobq_name_lookup lookup = {.name = parsed->selector.name, .use = JOBQ_NAME_FOR_NEW_RULE};
+    jobq_name_lookup lookup = {.name = parsed->selector.name};
 
     /* "jobs" and the actions (retry, forget, move and cancel) keep --name in `filter`. */
     if (parsed->filter.name)
@@ -122,6 +122,8 @@ static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
         lookup.use = JOBQ_NAME_FOR_LIMIT_REMOVAL;
     else if (cli->command->run == jobq__cmd_resume)
         lookup.use = JOBQ_NAME_FOR_RESUME;
+    else
+        lookup.use = JOBQ_NAME_FOR_NEW_RULE;
     return lookup;
 }
 
@@ -154,7 +156,8 @@ static bool is_id_argument(const jobq__cli *cli, size_t i)
     if (strstr(syntax, "FLOW"))
         return strncmp(cli->parsed.args.items[i], JOBQ__FLOW_ID_PREFIX,
                        strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
-    return strstr(syntax, "ID...") || (i == 0 && jobq__str_list_contains(syntax, "ID", 2));
+    return strstr(syntax, "ID...") ||
+           (i == 0 && jobq__str_list_contains(syntax, "ID", strlen("ID")));
 }
 
 /* Replaces abbreviated ids with the full ones. All are resolved before the command acts, so that an
@@ -184,7 +187,7 @@ int jobq__cli_open(jobq__cli *cli)
 {
     int code;
 
-    release_queue(cli);
+    release_queue(cli); /* in case this is a second call */
     /* If the host program passed in a worker that it had already created, use its store. */
     if (cli->binding.ready_worker) {
         cli->queue = cli->binding.ready_worker->queue;

@@ -50,7 +50,7 @@ final class FailureView implements
      * A cache of the ids of each transport's dead jobs, oldest first. messenger:failed:retry starts a new listing for
      * each message, which would otherwise read all dead jobs each time.
      *
-     * @var array<string, array<string, string>>
+     * @var array<string, array<string, string>> [transport name => [id => id]]
      */
     private array $deadIds = [];
 
@@ -215,7 +215,10 @@ final class FailureView implements
         );
     }
 
-    /** Rebuilds the job's last exception from the text in the store. Its location is "file:line". */
+    /**
+     * Rebuilds the job's last exception from the text in the store. The stored error has a location ("file:line") but
+     * no exception code, which the bundle therefore saves in the text of the job's progress.
+     */
     private static function errorOf(JobInfo $info): FlattenException
     {
         preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);

@@ -87,19 +87,20 @@ final class JobOptions implements StampInterface
      */
     public function key(string $class): ?string
     {
-        $key = $this->unique === null && $this->debounce === null ? null : "$class:$this->unique";
+        if ($this->unique === null && $this->debounce === null) {
+            return null;
+        }
+        $key = "$class:$this->unique";
 
-        return strlen($key ?? '') > self::MAX_KEY_BYTES ? hash('sha256', (string) $key) : $key;
+        return strlen($key) > self::MAX_KEY_BYTES ? hash('sha256', $key) : $key;
     }
 
     /** @return array<class-string, self> by the interface or class that has the attribute, most specific last */
     private static function attributesOf(object $message): array
     {
         $attributes = [];
-        foreach (
-            [...class_implements($message), ...array_reverse(class_parents($message)), $message::class]
-            as $class
-        ) {
+        $classes = [...class_implements($message), ...array_reverse(class_parents($message)), $message::class];
+        foreach ($classes as $class) {
             foreach ((new \ReflectionClass($class))->getAttributes(self::class) as $attribute) {
                 $attributes[$class] = $attribute->newInstance();
             }
@@ -118,13 +119,13 @@ final class JobOptions implements StampInterface
         $tags = $this->tags;
         foreach ($other->tags as $template) {
             $tag = $expand($template);
-            // A tag with data from the message is repaired, and dropped if it is empty. A literal tag is left for the
-            // push to validate, because the programmer can correct it.
-            $hasPlaceholders = $tag !== $template;
-            if ($hasPlaceholders) {
-                $tag = self::storableTag($tag);
+            if ($tag === $template) {
+                // A literal tag is left for the push to validate, because the programmer can correct it.
+                $tags[] = $tag;
+                continue;
             }
-            if (!$hasPlaceholders || $tag !== '') {
+            $tag = self::storableTag($tag);
+            if ($tag !== '') {
                 $tags[] = $tag;
             }
         }
@@ -147,7 +148,8 @@ final class JobOptions implements StampInterface
     {
         $tag = (string) preg_replace('/[\p{Cc},]/u', ' ', mb_scrub($tag, 'UTF-8'));
         if (strlen($tag) > self::MAX_TAG_BYTES) {
-            // Removes the character that exceeds the limit. Symfony's polyfill has no mb_strcut().
+            // Symfony's polyfill has no mb_strcut(). Keep one byte too many, and remove the character that this byte
+            // belongs to: its first byte and any continuation bytes (0x80 to 0xbf).
             $tag = (string) preg_replace('/[^\x80-\xbf][\x80-\xbf]*$/', '', substr($tag, 0, self::MAX_TAG_BYTES + 1));
         }
 
@@ -164,13 +166,14 @@ final class JobOptions implements StampInterface
         return (string) preg_replace_callback(
             '/\{(\w+)\}/',
             static function (array $match) use ($text, $message, $class): string {
-                $owner = property_exists($class, $match[1]) ? $class : $message;
-                if (!property_exists($owner, $match[1])) {
+                $property = $match[1];
+                $owner = property_exists($class, $property) ? $class : $message;
+                if (!property_exists($owner, $property)) {
                     throw new InvalidArgumentException(
-                        "JobOptions of $class: \"$text\" names the property \"$match[1]\", which does not exist.",
+                        "JobOptions of $class: \"$text\" names the property \"$property\", which does not exist.",
                     );
                 }
-                $value = (new \ReflectionProperty($owner, $match[1]))->getValue($message);
+                $value = (new \ReflectionProperty($owner, $property))->getValue($message);
 
                 return match (true) {
                     $value instanceof Secret => throw new InvalidArgumentException(
@@ -183,7 +186,7 @@ final class JobOptions implements StampInterface
                             'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, ' .
                                 'got %s.',
                             $class,
-                            $match[1],
+                            $property,
                             get_debug_type($value),
                         ),
                     ),

@@ -25,6 +25,7 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  * instead, with its id and history. These listeners run around Messenger's own, and note on the JobStamp what the
  * Transport has to do:
  *
+ * - `attemptError`: the attempt is recorded as failed, even if the job is then deleted.
  * - `errorBeingRetried`: send() returns the job to its queue instead of creating a new one.
  * - `deadJobError`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
  *
@@ -113,7 +114,7 @@ final class OutcomeListener implements EventSubscriberInterface
         if (!$this->transports->failures->copiesFailuresOf($event->getReceiverName())) {
             // No failure transport takes a copy, so the dead job is the only record.
             $stamp->deadJobError = $event->getThrowable();
-        } elseif ($stamp->endsCancelled || $stamp->transport->jobs->isCancelled($stamp->id)) {
+        } elseif (self::isCancelled($stamp)) {
             // A cancelled message must not run again from the failure transport, so it only becomes a dead job.
             $stamp->deadJobError = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
@@ -122,7 +123,7 @@ final class OutcomeListener implements EventSubscriberInterface
             $this->makeCopyErasable($event, $stamp);
             // The copy normally replaces the job. But it cannot hold saved steps or the link to a parent job, so a job
             // that has those stays too, and the copy refers to it.
-            if (self::mustKeep($stamp)) {
+            if (self::hasStateThatCopyLacks($stamp)) {
                 $stamp->deadJobError = $event->getThrowable();
                 $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
             }
@@ -175,6 +176,7 @@ final class OutcomeListener implements EventSubscriberInterface
             $event->addStamps(new JobOptions(tags: $stamp->job->tags));
         }
         try {
+            // If the copy goes outside the store, this records that an erasure has to look there too.
             (new FailedMessageEraser($this->transports, $stamp->transport))->noteFailure();
         } catch (QueueException $e) {
             $this->logger->error('Cannot record that message {id} goes to the failure transport: {error}', [
@@ -184,14 +186,23 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
-    /** Whether the job has steps, signals or a parent, which a copy would lack. True if the store cannot be read. */
-    private static function mustKeep(JobStamp $stamp): bool
+    /** `endsCancelled` covers a cancellation that this run has completed, which the store does not show yet. */
+    private static function isCancelled(JobStamp $stamp): bool
     {
+        return $stamp->endsCancelled || $stamp->transport->jobs->isCancelled($stamp->id);
+    }
+
+    /** Whether the job has steps, a parent, or signals (values that were sent to it). True if the store is down. */
+    private static function hasStateThatCopyLacks(JobStamp $stamp): bool
+    {
+        if (!$stamp->job) {
+            return false;
+        }
+        $usedStepsInThisRun = $stamp->stepHandler !== null;
+        $hasParent = $stamp->job->flowId !== null;
         try {
-            return $stamp->job &&
-                ($stamp->stepHandler !== null ||
-                    $stamp->job->flowId !== null ||
-                    $stamp->transport->store->steps($stamp->id));
+            // steps() lists the steps of earlier runs, and the signals.
+            return $usedStepsInThisRun || $hasParent || $stamp->transport->store->steps($stamp->id);
         } catch (QueueException) {
             return true;
         }

@@ -242,10 +242,12 @@ final class Steps
         $unpack = static function (array $results) use ($name, &$transports): array {
             return self::unpackChildResults($name, $results, $transports);
         };
-        $runUndo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack)) : null;
-        [$undoTries, $undoBackoff] = $undo
-            ? $this->retries->forInterruptions($this->current->jobEnvelope())
-            : [null, null];
+        $runUndo = $undoTries = $undoBackoff = null;
+        if ($undo) {
+            $runUndo = $this->withRetryRules($this->declareUndo($undo, $unpack));
+            // As in step(), these values apply if the undo times out or crashes.
+            [$undoTries, $undoBackoff] = $this->retries->forInterruptions($this->current->jobEnvelope());
+        }
         try {
             return $unpack($this->job()->callAll($name, $children(), $within, $runUndo, $undoTries, $undoBackoff));
         } catch (ChildFailed $e) {

@@ -144,9 +144,9 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /** Rolls back after a handler has thrown $e, and returns the exception to pass on to the worker. */
     private function cleanUpAfterException(Envelope $original, \Throwable $e): \Throwable
     {
-        $leftOpen = self::leftOpen($this->rollBackAndReset(clear: true));
+        $leftOpen = self::begunByApplication($this->rollBackAndReset(clear: true));
         if ($leftOpen === []) {
-            $this->releaseAcks(error: null);
+            $this->releaseAcks(rollbackError: null);
 
             return $e;
         }
@@ -162,9 +162,9 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /** Rolls back after the handlers have returned, and fails the message if they had left a transaction open. */
     private function failIfUncommitted(): void
     {
-        $leftOpen = self::leftOpen($this->rollBackAndReset(clear: false));
+        $leftOpen = self::begunByApplication($this->rollBackAndReset(clear: false));
         if ($leftOpen === []) {
-            $this->releaseAcks(error: null);
+            $this->releaseAcks(rollbackError: null);
 
             return;
         }
@@ -186,8 +186,8 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
      */
     private function rollBackAndReset(bool $clear): array
     {
-        $ended = $this->connections->rollBack();
-        $leftOpen = self::leftOpen($ended);
+        $rolledBack = $this->connections->rollBack();
+        $leftOpen = self::begunByApplication($rolledBack);
         $this->connections->resetManagers($clear || $leftOpen !== []);
         foreach ($leftOpen as $name) {
             $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', [
@@ -195,16 +195,16 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             ]);
         }
 
-        return $ended;
+        return $rolledBack;
     }
 
     /**
-     * @param array<string, bool> $ended the result of rollBackAndReset()
+     * @param array<string, bool> $rolledBack the result of rollBackAndReset()
      * @return list<string> the connections on which the application had begun the transaction
      */
-    private static function leftOpen(array $ended): array
+    private static function begunByApplication(array $rolledBack): array
     {
-        return array_keys(array_filter($ended));
+        return array_keys(array_filter($rolledBack));
     }
 
     /**
@@ -230,11 +230,15 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         );
     }
 
-    /** Passes the held acknowledgements to the worker. An $error turns them into failures. */
-    private function releaseAcks(?\Throwable $error): void
+    /** Passes the held acknowledgements to the worker. After a rollback, even those that reported success fail. */
+    private function releaseAcks(?\Throwable $rollbackError): void
     {
-        foreach ($this->heldAcks as [$stamp, $envelope, $e]) {
-            $stamp->ack($error ? $envelope->withoutAll(HandledStamp::class) : $envelope, $e ?? $error);
+        foreach ($this->heldAcks as [$stamp, $envelope, $handlerError]) {
+            if ($rollbackError) {
+                $stamp->ack($envelope->withoutAll(HandledStamp::class), $handlerError ?? $rollbackError);
+            } else {
+                $stamp->ack($envelope, $handlerError);
+            }
         }
     }
 }

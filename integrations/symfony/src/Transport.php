@@ -47,7 +47,11 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * Each received envelope has a JobStamp, on which the bundle's middleware and listeners record how the attempt went.
  * This class reads the stamp to settle the job, that is, to store its outcome.
  *
- * Every method throws TransportException if the store fails. A forked process can keep using the object.
+ * Messenger cannot see an attempt fail if a timeout or exit() ends its process. The next delivery then calls no
+ * handler, and only fails with the stamp's `previousAttemptError`, so that Messenger's retry strategy applies.
+ *
+ * Every method throws TransportException if the store fails. A forked process can keep using the object. The unused
+ * `...$arguments` keep the methods compatible if Symfony adds parameters to its interfaces.
  */
 final class Transport implements
     TransportInterface,
@@ -139,16 +143,24 @@ final class Transport implements
      *
      * @return array<string, mixed>
      */
-    private static function pushOptions(JobOptions $job, string $class, float $delay): array
+    private static function pushOptions(JobOptions $declared, string $class, float $delay): array
     {
-        $options = ['delay' => $delay, 'priority' => $job->priority, 'group' => $job->group, 'tags' => $job->tags];
-        $options['unique'] = $job->key($class);
-        if ($job->debounce === null) {
+        $options = [
+            'delay' => $delay,
+            'priority' => $declared->priority,
+            'group' => $declared->group,
+            'tags' => $declared->tags,
+        ];
+        $options['unique'] = $declared->key($class);
+        if ($declared->debounce === null) {
             return $options;
         }
 
-        return ['delay' => max($delay, $job->debounce), 'onDuplicate' => 'replace', 'maxWait' => $job->maxWait] +
-            $options;
+        return [
+            'delay' => max($delay, $declared->debounce),
+            'onDuplicate' => 'replace',
+            'maxWait' => $declared->maxWait,
+        ] + $options;
     }
 
     private static function delaySeconds(Envelope $envelope): int|float
@@ -159,7 +171,8 @@ final class Transport implements
     /** Returns the job to its queue. Unlike a copy, it keeps its id, history, unique key and place in its group. */
     private function retryJob(JobStamp $stamp, Job $job, Envelope $envelope): void
     {
-        // A handler that uses the service Steps has stored partial results, which fit only the original message.
+        // If the attempt has changed the message or its stamps, the retry gets the changed version. But a handler that
+        // uses the service Steps has stored partial results, which fit only the original message.
         $usesSteps = $stamp->stepHandler !== null;
         if (!$stamp->settled && !$usesSteps) {
             $this->reviser->reviseIfChanged($job, $envelope, $this->decode($job));
@@ -200,7 +213,7 @@ final class Transport implements
     {
         try {
             $envelope = $this->decode($job);
-            Arguments::maskSensitive($job, $envelope);
+            Arguments::maskSensitive($job, $envelope); // hides the message's secrets in the job's stored error and log
             $stamp = new JobStamp($this, $job->id, $job);
             $envelope = $envelope->with($stamp);
         } catch (\Throwable $e) {
@@ -215,9 +228,11 @@ final class Transport implements
             return null;
         }
 
-        // `fence` counts all deliveries of the job.
-        $info = $job->fence > 1 ? $this->jobs->find($job->id) : null;
-        if ($job->fence > 1 || $job->failures || $job->crashes) {
+        // A retry normally reuses the stored envelope. Restore the retry count, the last error and the
+        // handlers that have succeeded from the job's record.
+        $wasDeliveredBefore = $job->fence > 1; // `fence` counts all deliveries of the job.
+        if ($wasDeliveredBefore || $job->failures || $job->crashes) {
+            $info = $wasDeliveredBefore ? $this->jobs->find($job->id) : null;
             $stamp->previousAttemptError = EarlierAttempts::unreportedAbort($job, $info, $this->maxCrashes);
             $envelope = EarlierAttempts::withRetryStamps($envelope, $job, $info, $stamp->previousAttemptError);
             $envelope = ProgressNote::withHandledStamps($envelope, $info->progress['note'] ?? '');
@@ -254,7 +269,7 @@ final class Transport implements
             // If the handler had asked Steps to undo its work, that happened before Messenger saw the failure.
             $job->fail($failure, undo: false);
         } elseif ($job->flowId !== null) {
-            // Another message waits for the result of this one.
+            // A job with a flowId is a child: another message has sent it with Steps::call(), and waits for its result.
             ChildResult::store($stamp, $job, $envelope, self::causeOf($stamp->attemptError));
         } else {
             // A failed message can be deleted too, for example after it was copied to a failure transport.
@@ -279,7 +294,7 @@ final class Transport implements
 
     /**
      * @internal Releases a job whose handler has to wait, for example for a child or a rate limit ($throttled).
-     *     The next run skips the handlers that have a HandledStamp.
+     *     The handlers that have succeeded are saved as the text of the job's progress, and the next run skips them.
      */
     public function suspend(JobStamp $stamp, Envelope $envelope, ?Throttled $throttled): void
     {

@@ -12,7 +12,8 @@ use Symfony\Component\Messenger\Exception\InvalidArgumentException;
  * Messenger's Doctrine and Redis transports.
  *
  * The store is the database or Redis server that holds the jobs. TransportFactory first removes the transport's own
- * options with take(). It then passes what remains to the extension, as storeDsn() and storeOptions().
+ * options with take(). It then passes what remains to the extension, as storeDsn() and storeOptions(). Both are
+ * sorted by name, because they are also compared to find the transports that share a store.
  *
  * @internal
  */
@@ -63,6 +64,7 @@ final class TransportDsn
                     '"jobqueue:doctrine://default" or "jobqueue:redis://localhost".',
             );
         } elseif (str_starts_with($address, 'doctrine://')) {
+            // doctrine://default stands for that connection's DSN. The transport's parameters come last, and so win.
             $this->connectionName = substr($address, strlen('doctrine://'));
             [$address, $inherited] = self::splitAt('?', $dsnOfConnection($this->connectionName));
             $query = "$inherited&$query";
@@ -119,12 +121,13 @@ final class TransportDsn
         return $pairs ? $this->address . '?' . implode('&', $pairs) : $this->address;
     }
 
-    /** @return array<string, mixed> the options that remain, under the extension's names */
+    /** @return array<string, mixed> the options that remain, under the extension's names, such as readTimeout */
     public function storeOptions(): array
     {
         $options = [];
         foreach ($this->options as $name => $value) {
-            $options[lcfirst(str_replace('_', '', ucwords((string) $name, '_')))] = $value;
+            $camelCase = lcfirst(str_replace('_', '', ucwords((string) $name, '_')));
+            $options[$camelCase] = $value;
         }
         ksort($options);
 

@@ -49,7 +49,7 @@ final class TransportFactory implements TransportFactoryInterface
      */
     private array $memoryStores = [];
 
-    /** @var array<string, ?string> */
+    /** @var array<string, ?string> see setSignedSerializers() */
     private array $signedSerializers = [];
 
     public function __construct(
@@ -160,7 +160,7 @@ final class TransportFactory implements TransportFactoryInterface
         $inMemory = str_starts_with($dsn->storeDsn(), 'memory:');
         if ($inMemory) {
             $store = $this->memoryStores[$storeKey] ??= $store;
-            $location = $storeKey;
+            $location = $storeKey; // Different options give a different Queue, and so different jobs.
         }
 
         // In tests, memory: stands in for Doctrine's database, so a rollback must discard the messages sent in the

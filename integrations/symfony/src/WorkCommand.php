@@ -41,7 +41,7 @@ final class WorkCommand
     public function __construct(
         private readonly PoolPlanner $planner,
         private readonly PoolRunner $runner,
-        private readonly Transports $receivers,
+        private readonly Transports $transports,
         private readonly Connections $connections,
         private readonly ?Consumer $fallback,
         private readonly ApplicationFiles $files,
@@ -115,31 +115,32 @@ final class WorkCommand
         $longWait = self::seconds('--long-wait', $longWait);
         $lease = self::seconds('--lease', $lease);
         // Only the options that are on the command line override a pool's configuration.
-        $givenOptions =
-            array_filter(
-                compact(
-                    'processes',
-                    'maxProcesses',
-                    'scaleDownAfter',
-                    'weights',
-                    'timeout',
-                    'limit',
-                    'failureLimit',
-                    'timeLimit',
-                    'memoryLimit',
-                    'maxMemory',
-                    'sleep',
-                    'drain',
-                    'longWait',
-                    'lease',
-                    'bus',
-                    'reset',
-                    'preload',
-                    'prefetch',
-                    'readyFile',
-                ),
-                static fn(mixed $value) => $value !== null,
-            ) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
+        $givenValues = array_filter(
+            compact(
+                'processes',
+                'maxProcesses',
+                'scaleDownAfter',
+                'weights',
+                'timeout',
+                'limit',
+                'failureLimit',
+                'timeLimit',
+                'memoryLimit',
+                'maxMemory',
+                'sleep',
+                'drain',
+                'longWait',
+                'lease',
+                'bus',
+                'reset',
+                'preload',
+                'prefetch',
+                'readyFile',
+            ),
+            static fn(mixed $value) => $value !== null,
+        );
+        $givenFlags = array_filter(compact('stopWhenEmpty', 'rollingRestart'));
+        $givenOptions = $givenValues + $givenFlags;
 
         if (($processes ?? 1) < 1) {
             throw new InvalidOptionException(
@@ -167,6 +168,8 @@ final class WorkCommand
             return $this->fallback->run($console, $output, $names, $givenOptions);
         }
         TransportFactory::requireExtension();
+
+        // Planning creates the transports, which may open Doctrine and Redis connections. They are closed again below.
         $initiallyClosed = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
 
         $usesConfiguration = !$all && !$receivers;
@@ -183,11 +186,10 @@ final class WorkCommand
             $this->warnOfIgnoredKeepalive($io, $pollingPools);
         }
         // A polling pool looks for restart requests in all of the application's stores.
-        $stores = $pollingPools ? array_column($this->receivers->onePerStore(), 'store') : [];
+        $stores = $pollingPools ? array_column($this->transports->onePerStore(), 'store') : [];
 
-        // Creating Messenger's Doctrine and Redis transports above may have opened connections. They are closed again,
-        // because a process with open connections cannot safely be forked.
-        $this->receivers->close();
+        // A process with open connections cannot safely be forked.
+        $this->transports->close();
         foreach ($initiallyClosed as $db) {
             $db->close();
         }
@@ -216,7 +218,7 @@ final class WorkCommand
     {
         foreach ($pollingPools as $pool) {
             $name = $pool->transports[0];
-            if ($this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
+            if ($this->transports->receiver($name) instanceof KeepaliveReceiverInterface) {
                 $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
             }
         }

@@ -72,11 +72,13 @@ final class Batch
         }
     }
 
-    /** Returns the messages to their queues before the process is killed. */
+    /**
+     * Returns the messages to their queues before the process is killed. After a timeout, the attempt fails for those
+     * that were being handled: the whole batch, or only the latest message if an ordinary handler was running for it.
+     */
     public function interrupt(bool $timedOut): void
     {
         $last = end($this->pending);
-        // A timeout in an ordinary handler concerns only its own message.
         $inOrdinaryHandler = $last && $last->handler && !$last->handler->getBatchHandler();
         $running = $inOrdinaryHandler ? [$last] : $this->pending;
         $this->releaseAllPending($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
@@ -89,8 +91,8 @@ final class Batch
         // Under messenger:consume, messages accumulate for --sleep seconds. To get batches of a similar size, this
         // waits for more until the first message is that old.
         $waitSeconds = $this->settings->stopWhenEmpty ? 0 : $this->settings->sleep - $job->age();
-        $remaining = ($this->settings->limit ?: PHP_INT_MAX) - 1;
-        while ($remaining && $this->canGrow() && !$job->isStopping() && microtime(true) - $start < self::MAX_SECONDS) {
+        $remaining = ($this->settings->limit ?: PHP_INT_MAX) - 1; // The first message counts towards --limit.
+        while ($remaining && $this->canGrow($job) && microtime(true) - $start < self::MAX_SECONDS) {
             JobInternals::resetTimeout($job);
             if ($this->handleNext()) {
                 $remaining--;
@@ -103,14 +105,15 @@ final class Batch
     }
 
     /**
-     * Returns whether another message may join the batch. A crash counts against every message in a batch, so messages
-     * that have crashed repeatedly are kept apart. Otherwise one of them could make all fail permanently.
+     * Returns whether another message may join the batch. A crash counts against every message in a batch, so one bad
+     * message could make all fail permanently. Nothing is therefore added after a message that has crashed repeatedly.
      */
-    private function canGrow(): bool
+    private function canGrow(Job $job): bool
     {
         return $this->pending &&
             end($this->pending)->job?->crashes < self::REPEATED_CRASHES &&
-            !$this->messenger->stopped;
+            !$this->messenger->stopped &&
+            !$job->isStopping();
     }
 
     /** Reserves one message and passes it to Messenger's worker. Returns false if none is ready. */

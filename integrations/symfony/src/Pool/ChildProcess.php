@@ -19,6 +19,9 @@ use Psr\Log\LoggerInterface;
  * The extension's NativeWorker owns the loop. It calls start() once, and then beforeNextJob() and handleMessageJob()
  * for each job. These advance Messenger's worker by one iteration of its own loop, a "turn" (see SteppedWorker).
  *
+ * For a transport that is not jobqueue's, the class Poller replaces handleMessageJob(). It uses beginJob(), runTurn()
+ * and backOff().
+ *
  * @internal
  */
 final class ChildProcess
@@ -27,8 +30,8 @@ final class ChildProcess
 
     private readonly Batch $batch;
 
-    /** Whether this child has had no message since the last call of beforeNextJob(). */
-    private bool $isIdle = false;
+    /** Whether this child has had no job since the last call of beforeNextJob(). */
+    private bool $noJobSinceLastCheck = false;
 
     /**
      * @param array<string, Transport> $transports by name; empty if a Poller consumes a transport of another kind
@@ -50,7 +53,7 @@ final class ChildProcess
     public function start(): void
     {
         try {
-            if ($this->restarts->inCache()) {
+            if ($this->wasStopWorkersRun()) {
                 $this->messenger->worker->stop();
             }
             $this->runTurn($this->messenger->start(...));
@@ -73,8 +76,8 @@ final class ChildProcess
         }
 
         // Listeners expect WorkerRunningEvent from an idle worker. With a Poller, each empty poll dispatches it.
-        $isIdleEventDue = $this->isIdle && $this->transports !== [];
-        $this->isIdle = true;
+        $isIdleEventDue = $this->noJobSinceLastCheck && $this->transports !== [];
+        $this->noJobSinceLastCheck = true;
         // After any child has called backOff(), an idle turn tests whether the listeners work again.
         $inOutage = isset($event->data['outage']);
         try {
@@ -134,24 +137,31 @@ final class ChildProcess
         }
     }
 
+    /** Resets the state of the previous job, and prepares for an interruption of this one. */
     public function beginJob(Job $job): void
     {
         JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
-        $this->isIdle = false;
+        $this->noJobSinceLastCheck = false;
         $this->messenger->beginJob();
     }
 
-    /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */
+    /** Runs a turn of Messenger's worker, and stops or restarts the whole pool if that worker stops. */
     public function runTurn(\Closure $turn): void
     {
         $turn();
         if ($this->messenger->stopped) {
-            if ($this->restarts->inCache()) {
+            if ($this->wasStopWorkersRun()) {
                 $this->native->restart();
             } else {
                 $this->native->stop();
             }
         }
+    }
+
+    /** Whether messenger:stop-workers has asked for a restart since the application was booted. */
+    private function wasStopWorkersRun(): bool
+    {
+        return $this->restarts->inCache();
     }
 
     /** Runs a turn without a message, which dispatches WorkerRunningEvent. Throws if a listener of that event does. */

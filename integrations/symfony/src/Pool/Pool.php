@@ -27,7 +27,7 @@ use Symfony\Component\Messenger\Exception\TransportException;
  *
  * - Normally, each job is one message from a jobqueue transport. ChildProcess handles it.
  * - A polling pool consumes one transport that is not jobqueue's, and $transports is empty. It has a private store
- *   (database of jobs) with a single job, which Poller handles.
+ *   (database of jobs) with a single job. Its handler, Poller, polls the transport once and requeues the job.
  *
  * @internal
  */
@@ -35,6 +35,9 @@ final class Pool
 {
     /** Seconds before the first, second, ... redelivery of a message. */
     private const REDELIVERY_BACKOFF = [0, 1, 5, 15, 60];
+
+    /** Seconds before a polling pool continues after a poll has failed. */
+    private const POLL_BACKOFF = 1;
 
     private readonly NativeWorker $native;
 
@@ -71,7 +74,7 @@ final class Pool
         if ($this->isPolling()) {
             $this->pollStore = new PollStore();
             $store = $this->pollStore->queue;
-            $backoff = 1;
+            $backoff = self::POLL_BACKOFF;
         } else {
             $store = array_values($transports)[0]->store;
             $backoff = self::REDELIVERY_BACKOFF;
@@ -108,6 +111,8 @@ final class Pool
             WorkerTracing::flushWith($this->native);
         }
 
+        // A polling pool names no queues, and so consumes the default queue of its private store.
+        $queues = array_column($this->transports, 'queue');
         $status = $this->native
             ->resolver(fn() => $this->handler)
             ->on('child.started', $this->startChild(...))
@@ -121,18 +126,25 @@ final class Pool
                 'store.error',
                 fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data),
             )
-            ->run(array_column($this->transports, 'queue'));
-        // If the store has caused the failure, a query through the transport repeats the error with Symfony's remedy,
-        // such as messenger:setup-transports. The count itself is not needed.
+            ->run($queues);
         if ($status !== 0 && !$this->isPolling()) {
-            try {
-                array_values($this->transports)[0]->getMessageCount();
-            } catch (TransportException $e) {
-                $this->logger->error('The jobqueue store failed: {message}', ['message' => $e->getMessage()]);
-            }
+            $this->logErrorIfStoreIsBroken();
         }
 
         return $status;
+    }
+
+    /**
+     * Tries an arbitrary query through the transport. NativeWorker has already failed, but only the transport's error
+     * names Symfony's remedy, such as messenger:setup-transports.
+     */
+    private function logErrorIfStoreIsBroken(): void
+    {
+        try {
+            array_values($this->transports)[0]->getMessageCount();
+        } catch (TransportException $e) {
+            $this->logger->error('The jobqueue store failed: {message}', ['message' => $e->getMessage()]);
+        }
     }
 
     private function isPolling(): bool

@@ -21,7 +21,7 @@ final class PoolPlanner
 {
     /** @param array<string, array{transports: non-empty-list<string>}> $configuredPools */
     public function __construct(
-        private readonly Transports $receivers,
+        private readonly Transports $transports,
         private readonly array $configuredPools,
         private readonly bool $hasBatchHandlers,
     ) {}
@@ -50,8 +50,9 @@ final class PoolPlanner
     private function poolsForAllTransports(array $excluded): array
     {
         $pools = $poolNames = [];
-        foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
-            $storeKey = $this->receivers->find($name)->storeKey ?? '';
+        foreach (array_diff($this->transports->consumable(), $excluded) as $name) {
+            // Transports that are not jobqueue's have no store. They share a pool until configure() splits it.
+            $storeKey = $this->transports->find($name)->storeKey ?? '';
             $poolNames[$storeKey] ??= $name;
             $pools[$poolNames[$storeKey]]['transports'][] = $name;
         }
@@ -64,6 +65,7 @@ final class PoolPlanner
      *
      * @param array<string, array{transports: non-empty-list<string>}> $selected
      * @param array<string, mixed> $givenOptions
+     * @param bool $usesConfiguration whether $selected comes from jobqueue.pools instead of the command line
      * @return array{array<string, PoolSettings>, array<string, array<string, mixed>>} the settings, and the options for
      *     Pools::run(), both by pool name
      */
@@ -101,14 +103,14 @@ final class PoolPlanner
      *
      * @return array<string, PoolSettings> by name
      */
-    private function splitOffPollingPools(string $pool, PoolSettings $settings): array
+    private function splitOffPollingPools(string $poolName, PoolSettings $settings): array
     {
-        $pools = $jobqueueTransports = [];
+        $pollingPools = $jobqueueTransports = [];
         foreach (array_unique($settings->transports) as $name) {
-            $this->receivers->failures->checkConsumable($name);
-            $transport = $this->receivers->receiver($name);
+            $this->transports->failures->checkConsumable($name);
+            $transport = $this->transports->receiver($name);
             if (!($transport instanceof Transport)) {
-                $pools["$pool.$name"] = $settings->with([
+                $pollingPools["$poolName.$name"] = $settings->with([
                     'transports' => [$name],
                     'processes' => 1,
                     'maxProcesses' => 0,
@@ -119,6 +121,7 @@ final class PoolPlanner
                 ]);
                 continue;
             }
+            // A pool connects to one store, and tells from a job's queue which transport it belongs to.
             foreach ($jobqueueTransports as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
@@ -130,23 +133,23 @@ final class PoolPlanner
             $jobqueueTransports[$name] = $transport;
         }
         if (!$jobqueueTransports) {
-            return $pools;
+            return $pollingPools;
         }
 
         // A polling pool that reaches --limit or --time-limit only restarts itself. If it ended the command, the main
         // pool would take no messages while it waits for a slow handler to finish.
-        return [$pool => $settings->with(['transports' => array_keys($jobqueueTransports)])] +
-            array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pools);
+        return [$poolName => $settings->with(['transports' => array_keys($jobqueueTransports)])] +
+            array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pollingPools);
     }
 
     /** Returns the queue of a jobqueue transport, or the one that a polling pool uses for any other transport. */
     private function queueOf(string $transport): string
     {
-        return $this->receivers->find($transport)->queue ?? PollStore::NAME;
+        return $this->transports->find($transport)->queue ?? PollStore::NAME;
     }
 
     public function isPollingPool(PoolSettings $pool): bool
     {
-        return $this->receivers->find($pool->transports[0]) === null; // find() returns only jobqueue's transports
+        return $this->transports->find($pool->transports[0]) === null; // find() returns only jobqueue's transports
     }
 }

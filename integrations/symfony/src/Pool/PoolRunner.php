@@ -39,7 +39,7 @@ final class PoolRunner
     public function __construct(
         private readonly RoutableMessageBus $buses,
         private readonly ServiceProviderInterface $busesByName,
-        private readonly Transports $receivers,
+        private readonly Transports $transports,
         private readonly EventDispatcherInterface $events,
         private readonly LoggerInterface $logger,
         private readonly ResetServicesListener $resetServices,
@@ -59,6 +59,7 @@ final class PoolRunner
      */
     public function run(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
     {
+        // If a child can be killed during a query, DisconnectCheck makes PostgreSQL cancel that query.
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         if ($this->hasBatchHandlers) {
             // Messenger's Acknowledger throws when it is destroyed without ack() or nack(). As an argument in a stack
@@ -67,7 +68,7 @@ final class PoolRunner
         }
         $receivers = array_combine(
             $settings->transports,
-            array_map($this->receivers->receiver(...), $settings->transports),
+            array_map($this->transports->receiver(...), $settings->transports),
         );
         $messenger = new SteppedWorker(
             $receivers,
@@ -79,25 +80,28 @@ final class PoolRunner
         $this->addListeners($settings);
         // Delete the stored limits that have been removed from the configuration.
         $this->limits->removeUnlisted($settings->transports);
-        $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
+        $jobqueueTransports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
+        $isPolling = $jobqueueTransports === [];
         $pool = new Pool(
-            $transports,
+            $jobqueueTransports,
             $messenger,
             $this->restartSignalCache,
             $this->files,
             $this->logger,
             $settings,
             $options,
-            $transports ? [] : $stores,
+            otherStores: $isPolling ? $stores : [],
         );
         $io->getErrorStyle()->writeln(
             sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)),
         );
 
-        return $pool->run(static function (Event $event) use ($io): void {
-            assert(is_string($event->data['message']));
-            $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
-        });
+        return $pool->run(
+            onScaled: static function (Event $event) use ($io): void {
+                assert(is_string($event->data['message']));
+                $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
+            },
+        );
     }
 
     private function addListeners(PoolSettings $settings): void

@@ -88,11 +88,16 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     public function flush(bool $force, mixed ...$arguments): void {}
 
     /**
-     * Calls the handlers. If one has to wait, this returns the job to the store, and stamps the envelope so that
-     * Messenger neither acknowledges nor retries it.
+     * Calls the handlers, and normally passes their result or exception on. In three cases it instead returns the job
+     * to the store, and stamps the envelope so that Messenger neither acknowledges nor retries it:
+     *
+     * - The job is suspended, because a step has to wait or undos have to run.
+     * - A handler has thrown Throttled.
+     * - The job had already failed, and ran only for its undos (`endsCancelled`; see startOrFinishUndoing()).
      */
     private function handleOrSuspend(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
     {
+        // A rollback cannot remove a stored step, so the guard refuses steps in transactions that begin after this.
         $transactionLevels = $this->connections->nestingLevels();
         // The callback must not capture $job or $stamp. That reference cycle would keep the job reserved after its
         // envelope has been dropped.
@@ -100,9 +105,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
         $throttled = null;
         try {
-            $handled = $stack->next()->handle($envelope, $stack);
+            $afterHandlers = $stack->next()->handle($envelope, $stack);
         } catch (\Throwable $e) {
-            $handled = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
+            $afterHandlers = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
             $errors = $e instanceof HandlerFailedException ? $e->getWrappedExceptions(recursive: true) : [$e];
             $throttled = current(array_filter($errors, static fn($error) => $error instanceof Throttled)) ?: null;
             $continuesLater = $throttled || $job->isSuspended() || self::suspendIfCancelled($stamp, $job, $e);
@@ -113,18 +118,18 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         }
 
         if ($job->isSuspended()) {
-            self::applyUndoState($handled, $stamp, $job);
+            self::startOrFinishUndoing($afterHandlers, $stamp, $job);
         } elseif (!$throttled) {
-            // The handler has returned normally, so $handled has a HandledStamp. A failure must carry the original
-            // envelope instead, or a manual retry would skip the handler.
-            self::applyUndoState($envelope, $stamp, $job);
+            // The handler has returned normally, so $afterHandlers has a HandledStamp. A failure must carry the
+            // original envelope instead, or a manual retry would skip the handler.
+            self::startOrFinishUndoing($envelope, $stamp, $job);
         }
 
         $returnsToStore = $throttled || $job->isSuspended() || $stamp->endsCancelled;
         if (!$returnsToStore) {
-            return $handled;
+            return $afterHandlers;
         }
-        $this->returnToStore($handled, $stamp, $job, $throttled);
+        $this->returnToStore($afterHandlers, $stamp, $job, $throttled);
 
         return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
     }
@@ -165,14 +170,14 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     }
 
     /**
-     * Acts on the state of the job's undos after the handlers. For most jobs it does nothing. Otherwise:
+     * Does nothing for most jobs. Otherwise:
      *
      * - The handler has caught the failure of a step that must be undone: checkUndos() suspends the job.
-     * - All undos have run, or one has failed for good: the message fails without a retry.
+     * - All undos have run, or one has failed for good: this throws with $envelope, and Messenger does not retry.
      * - All undos have run because someone has cancelled a job that had already failed (`wasDead`): Messenger must not
      *   see a second failure. `endsCancelled` makes the caller return the job to the store, where it is dead again.
      */
-    private static function applyUndoState(Envelope $envelope, JobStamp $stamp, Job $job): void
+    private static function startOrFinishUndoing(Envelope $envelope, JobStamp $stamp, Job $job): void
     {
         try {
             JobInternals::checkUndos($job);

@@ -107,6 +107,8 @@ final class StepRetries
             return $error;
         }
 
+        // The delay comes from the exception, or else from the step's backoff, or else from the strategy. The extension
+        // itself applies a RetryAfter or the backoff, so $milliseconds stays null for those.
         $milliseconds = null;
         if ($error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay')) {
             $milliseconds = $error->getRetryDelay();

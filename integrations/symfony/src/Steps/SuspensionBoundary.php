@@ -7,6 +7,7 @@ namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Internal\JobInternals;
 use JobQueue\InvalidSecret;
+use JobQueue\Job;
 use JobQueue\NotRetryable;
 use JobQueue\StepException;
 use JobQueue\Symfony\JobStamp;
@@ -47,10 +48,10 @@ final class SuspensionBoundary implements MiddlewareInterface
         $outerSteps = $this->current->stepsWithoutJob;
         $this->current->stepsWithoutJob = null;
         try {
-            if ($stamp && $this->isDispatchByWorker($stamp)) {
+            if ($stamp?->job && $this->isDispatchByWorker($stamp)) {
                 // This takes handle_message off the stack, so the handlers are not called a second time below.
                 $handleMessage = $stack->next();
-                $envelope = self::callHandlersOneByOne($envelope, $handleMessage, $stamp);
+                $envelope = self::callHandlersOneByOne($envelope, $handleMessage, $stamp, $stamp->job);
             }
 
             return $this->callRemainingStack($envelope, $stack);
@@ -105,6 +106,7 @@ final class SuspensionBoundary implements MiddlewareInterface
         Envelope $envelope,
         MiddlewareInterface $handleMessage,
         JobStamp $stamp,
+        Job $job,
     ): Envelope {
         $errors = [];
         do {
@@ -112,15 +114,16 @@ final class SuspensionBoundary implements MiddlewareInterface
             // $stamp->handler, and the remaining ones into $stamp->nextHandlers.
             $stamp->takesOneHandler = true;
             try {
-                if ($stamp->job) {
-                    // With an empty stack, handle_message returns here instead of calling the next middleware.
-                    $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
-                    $envelope = JobInternals::untilSuspended($stamp->job, $handle) ?? $envelope; // null if suspended
-                }
+                // With an empty stack, handle_message returns here instead of calling the next middleware.
+                $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
+                $envelope = JobInternals::untilSuspended($job, $handle) ?? $envelope; // null if suspended
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
-                foreach ($e->getWrappedExceptions() as $handler => $error) {
-                    $errors[$handler] = self::preventFutileRetry($error, usesSteps: $handler === $stamp->stepHandler);
+                foreach ($e->getWrappedExceptions() as $handlerName => $error) {
+                    $errors[$handlerName] = self::preventFutileRetry(
+                        $error,
+                        usesSteps: $handlerName === $stamp->stepHandler,
+                    );
                 }
             }
             // A handler that calls Steps::fail() counts as the one that uses steps, even if it has run no step.
@@ -129,7 +132,7 @@ final class SuspensionBoundary implements MiddlewareInterface
             }
             $stamp->handler = null;
         } while ($stamp->nextHandlers);
-        $errors = self::suspendIfGivenUp($stamp, $errors);
+        $errors = self::suspendIfGivenUp($stamp, $job, $errors);
 
         return $errors ? throw new HandlerFailedException($envelope, $errors) : $envelope;
     }
@@ -155,10 +158,10 @@ final class SuspensionBoundary implements MiddlewareInterface
      * @param array<\Throwable> $errors by handler
      * @return array<\Throwable> those that Messenger has to see in this run
      */
-    private static function suspendIfGivenUp(JobStamp $stamp, array $errors): array
+    private static function suspendIfGivenUp(JobStamp $stamp, Job $job, array $errors): array
     {
-        $handler = (string) $stamp->stepHandler;
-        $error = $stamp->explicitFailure ?? ($errors[$handler] ?? null);
+        $handlerName = (string) $stamp->stepHandler;
+        $error = $stamp->explicitFailure ?? ($errors[$handlerName] ?? null);
         // preventFutileRetry() has wrapped the uncaught failure of a step.
         $cause = $error instanceof UnrecoverableMessageHandlingException ? $error->getPrevious() : null;
         $hasGivenUp = $stamp->explicitFailure || $cause instanceof StepException;
@@ -166,9 +169,9 @@ final class SuspensionBoundary implements MiddlewareInterface
             return $errors;
         }
         // If there is nothing to undo, the job is not suspended, and the error is put back as the first one.
-        unset($errors[$handler]);
-        $isSuspended = $stamp->job && JobInternals::suspendToUndo($stamp->job, $cause ?? $error);
+        unset($errors[$handlerName]);
+        $isSuspended = JobInternals::suspendToUndo($job, $cause ?? $error);
 
-        return $isSuspended ? $errors : [$handler => $error] + $errors;
+        return $isSuspended ? $errors : [$handlerName => $error] + $errors;
     }
 }
