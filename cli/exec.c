@@ -83,24 +83,27 @@ static int run_job(jobq_job *job, void *user_data)
     const exec_program *program = user_data;
     program_result result;
     char **env, *json;
-    size_t n, body_n;
+    size_t json_n, body_n;
     int format;
     const void *body = jobq_job_body(job, &body_n, &format);
 
-    if (jobq_payload_to_json(format, body, body_n, &json, &n) < 0) {
+    if (jobq_payload_to_json(format, body, body_n, &json, &json_n) < 0) {
         const char *message = jobq_error_message(jobq_error_last());
 
         return fail_with(job, JOBQ_OUTCOME_UNDECODABLE, "PayloadError", message, strlen(message));
     }
     env = job_env_new(job);
-    if (env) {
-        program_run(job, program->path, program->args, env, json, n, &result);
-        job_env_free(env);
+    if (!env) {
+        const char *message = "out of memory";
+
+        jobq_text_free(json);
+        return fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", message, strlen(message));
     }
+
+    program_run(job, program->path, program->args, env, json, json_n, &result);
+    job_env_free(env);
     jobq_text_free(json);
-    return env ? outcome_from_exit(job, program, &result)
-               : fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", "out of memory",
-                           strlen("out of memory"));
+    return outcome_from_exit(job, program, &result);
 }
 
 static int run_worker(jobq_queue *queue, exec_program *program, const char *const *queues,
@@ -121,7 +124,7 @@ static int run_worker(jobq_queue *queue, exec_program *program, const char *cons
 }
 
 /* Resolves the program at startup, so that a wrong path does not fail every job. */
-static int find_program(exec_program *program, const char *command_line)
+static bool find_program(exec_program *program, const char *command_line)
 {
     const char *error;
     int rc;
@@ -129,13 +132,13 @@ static int find_program(exec_program *program, const char *command_line)
     program->args = split_args(command_line, &error);
     if (!program->args) {
         fprintf(stderr, "error: --exec: \"%s\" %s\n", command_line, error);
-        return EXIT_USAGE;
+        return false;
     }
     rc = program_find(program->args[0], program->path, sizeof(program->path));
     if (rc == 0)
-        return 0;
+        return true;
     fprintf(stderr, "error: --exec: cannot run \"%s\": %s\n", program->args[0], strerror(rc));
-    return EXIT_USAGE;
+    return false;
 }
 
 int exec_work(void *user_data, const char *command_line, const char *dsn, const char *const *queues,
@@ -143,17 +146,20 @@ int exec_work(void *user_data, const char *command_line, const char *dsn, const 
 {
     exec_program program = {0};
     jobq_queue *queue;
-    int rc = find_program(&program, command_line);
+    int rc;
 
     (void)user_data;
-    if (rc == 0) {
-        /* With --reload, the worker restarts when this file changes. */
-        jobq_console_loaded(program.path, strlen(program.path));
-        rc = jobq_queue_new(dsn, NULL, &queue);
-        if (rc >= 0) {
-            rc = run_worker(queue, &program, queues, count, overrides);
-            jobq_queue_free(queue);
-        }
+    if (!find_program(&program, command_line)) {
+        free(program.args);
+        return EXIT_USAGE;
+    }
+    /* With --reload, the worker restarts when the program's file changes. */
+    jobq_console_loaded(program.path, strlen(program.path));
+
+    rc = jobq_queue_new(dsn, NULL, &queue);
+    if (rc >= 0) {
+        rc = run_worker(queue, &program, queues, count, overrides);
+        jobq_queue_free(queue);
     }
     free(program.args);
     return rc;

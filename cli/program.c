@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the program for one job. Its stdin is an anonymous file, so the worker never blocks on
- * writing the payload. Its stderr is relayed through a pipe to capture the last line. One poll loop
- * waits for output, exit and interrupts.
+ * Runs the external program of `jobqueue work --exec` for one job. Its stdin is an anonymous file,
+ * so the worker never blocks on writing the payload. Its stderr is relayed through a pipe to
+ * capture the last line. One poll loop waits for output, exit and interrupts.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,14 +23,18 @@ static volatile sig_atomic_t wakeup_write_fd = -1;
 static int wakeup_read_fd = -1;
 static pid_t wakeup_owner; /* the process that created the pipe */
 
+/* Called from a signal handler when the job may have timed out or been asked to stop. */
 void program_interrupt(void *user_data)
 {
-    int saved = errno;
+    int saved_errno = errno;
 
     (void)user_data;
-    if (wakeup_write_fd >= 0 && write(wakeup_write_fd, "!", 1) < 0)
-        errno = saved; /* a full pipe means that a wakeup is pending */
-    errno = saved;
+    if (wakeup_write_fd >= 0) {
+        ssize_t ignored = write(wakeup_write_fd, "!", 1);
+
+        (void)ignored; /* if the pipe is full, a wakeup is already pending */
+    }
+    errno = saved_errno;
 }
 
 /* Creates the pipe through which program_interrupt() wakes the poll loop. A forked worker process
@@ -69,12 +73,13 @@ static int create_input_file(const char *p, size_t n)
 {
     int fd = os_anonymous_file();
 
-    if (fd >= 0 && !write_all(fd, p, n)) {
+    if (fd < 0)
+        return -1;
+    if (!write_all(fd, p, n)) {
         close(fd);
         return -1;
     }
-    if (fd >= 0)
-        lseek(fd, 0, SEEK_SET);
+    lseek(fd, 0, SEEK_SET);
     return fd;
 }
 
@@ -86,10 +91,15 @@ typedef struct {
     size_t n;
 } error_stream;
 
+static bool is_whitespace(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
 /* Keeps a line for the job's error message, without trailing whitespace. Ignores a blank line. */
 static void save_last_line(program_result *result, const char *p, size_t n)
 {
-    while (n && strchr(" \t\r\n", p[n - 1]) && p[n - 1])
+    while (n && is_whitespace(p[n - 1]))
         n--;
     if (n == 0)
         return;
@@ -101,21 +111,21 @@ static void save_last_line(program_result *result, const char *p, size_t n)
  * have just been read. */
 static void forward_lines(error_stream *stream, size_t added, program_result *result)
 {
-    size_t begin = 0;
+    size_t complete_n = 0; /* the bytes up to and including the last newline */
 
     stream->n += added;
     for (size_t i = stream->n - added; i < stream->n; i++)
         if (stream->pending[i] == '\n') {
-            save_last_line(result, stream->pending + begin, i - begin);
-            begin = i + 1;
+            save_last_line(result, stream->pending + complete_n, i - complete_n);
+            complete_n = i + 1;
         }
-    if (begin == 0 && stream->n == sizeof(stream->pending)) {
+    if (complete_n == 0 && stream->n == sizeof(stream->pending)) {
         save_last_line(result, stream->pending, stream->n);
-        begin = stream->n;
+        complete_n = stream->n;
     }
-    write_all(STDERR_FILENO, stream->pending, begin);
-    stream->n -= begin;
-    memmove(stream->pending, stream->pending + begin, stream->n);
+    write_all(STDERR_FILENO, stream->pending, complete_n);
+    stream->n -= complete_n;
+    memmove(stream->pending, stream->pending + complete_n, stream->n);
 }
 
 static void read_stderr(error_stream *stream, program_result *result)
@@ -199,20 +209,22 @@ void program_run(jobq_job *job, const char *path, char *const *args, char *const
                  const char *input, size_t n, program_result *result)
 {
     error_stream errors = {.fd = -1};
-    int in = create_input_file(input, n), fds[2] = {-1, -1};
+    int stdin_fd = create_input_file(input, n);
+    int stderr_pipe[2] = {-1, -1};
     pid_t pid = -1;
 
     memset(result, 0, sizeof(*result));
     open_wakeup_pipe();
-    if (in < 0 || os_pipe(fds, 0) != 0)
+    if (stdin_fd < 0 || os_pipe(stderr_pipe, 0) != 0)
         result->start_errno = errno;
     else
-        result->start_errno = program_spawn(path, args, env, in, fds[1], &pid);
-    if (in >= 0)
-        close(in);
-    if (fds[1] >= 0)
-        close(fds[1]);
-    errors.fd = fds[0];
+        result->start_errno = program_spawn(path, args, env, stdin_fd, stderr_pipe[1], &pid);
+    if (stdin_fd >= 0)
+        close(stdin_fd);
+    if (stderr_pipe[1] >= 0)
+        close(stderr_pipe[1]);
+
+    errors.fd = stderr_pipe[0];
     if (result->start_errno == 0) {
         fcntl(errors.fd, F_SETFL, O_NONBLOCK);
         wait_for_exit(job, pid, &errors, result);

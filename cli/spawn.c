@@ -49,14 +49,15 @@ int program_find(const char *name, char *path, size_t size)
         dirs = "/usr/local/bin:/usr/bin:/bin";
     for (const char *p = dirs; p; p = next_directory(p)) {
         int n = (int)strcspn(p, ":");
+        const char *separator = n ? "/" : "./"; /* an empty entry means the current directory */
 
-        if ((size_t)snprintf(path, size, "%.*s%s%s", n, p, n ? "/" : "./", name) >= size)
+        if ((size_t)snprintf(path, size, "%.*s%s%s", n, p, separator, name) >= size)
             continue;
         rc = check_program(path);
         if (rc == 0)
             return 0;
         if (rc == EACCES)
-            error = EACCES;
+            error = EACCES; /* as in execvp, this is reported if no later directory has it */
     }
     return error;
 }
@@ -84,7 +85,7 @@ int program_run_wrapper(int argc, char **argv)
     enum { OPTION = 1, PARENT_PID, PATH, FIRST_ARG };
 
     if (argc <= FIRST_ARG || strcmp(argv[OPTION], wrapper_option) != 0)
-        return -1;
+        return -1; /* this process is not the wrapper, so main() continues */
     os_kill_on_parent_exit();
     /* The worker died before the signal was requested, so the kernel will not send it. */
     if (getppid() != (pid_t)strtol(argv[PARENT_PID], NULL, 10))

@@ -103,6 +103,7 @@ function Shell() {
     const main = useRef<HTMLElement>(null);
     const info = useResource("info", loadServerInfo, ONCE);
     const { section, item, query } = route.value;
+    const pageCursor = query.after;
 
     /** Does what a browser does when it loads another page. */
     function resetView() {
@@ -113,7 +114,7 @@ function Shell() {
 
     // As the effect's cleanup function, resetView runs on each navigation but not on the first
     // render, where the focus should stay at the top of the document.
-    useLayoutEffect(() => resetView, [section, item, query.after]);
+    useLayoutEffect(() => resetView, [section, item, pageCursor]);
 
     return (
         <div class="shell">
@@ -133,5 +134,8 @@ function Shell() {
 }
 
 export function App() {
-    return hostApplication || token.value ? <Shell key={token.value} /> : <SignInScreen />;
+    // A host application, such as Laravel, has its own login. `jobqueue serve` needs a token.
+    const isSignedIn = hostApplication || token.value;
+    // The key makes a new token discard what was loaded with the old one.
+    return isSignedIn ? <Shell key={token.value} /> : <SignInScreen />;
 }

@@ -88,6 +88,7 @@ export const dialogStyle = (verb: Verb) => ({
 /** Returns the filters for the jobs that wait for their next try and those that have none left. */
 export function failedJobFilters(filter: Filter): Filter[] {
     const dead = { ...filter, state: "dead" };
+    // Only dead jobs can be selected by their error (`key`) or by why they died (`reason`).
     const appliesOnlyToDead = filter.key || filter.reason;
     return appliesOnlyToDead ? [dead] : [{ ...filter, state: "retrying" }, dead];
 }
@@ -135,7 +136,7 @@ interface BulkProps {
     /** The text of the button, by default "VERB all". With `before`, the dialog uses it too. */
     label?: string;
     verb: Exclude<Verb, "Rerun">;
-    /** Several filters must select different jobs. */
+    /** Several filters must not overlap, because their counts are added. */
     filter: Filter | Filter[];
     /**
      * An additional action, such as the "Resume" of "Resume and retry". It gets the values of the
@@ -158,6 +159,7 @@ async function runRequests(
 ) {
     const totals: BulkResult[] = [];
     for (const [index, request] of requests.entries()) {
+        // Without `all`, the server refuses an empty filter.
         let params: Params = { ...request, all: true, ...actionParams(verb) };
         while (!totals[index]?.complete && !stopped.aborted) {
             const page = await post<BulkResult>(`bulk/${ACTIONS[verb].route}`, params);
@@ -184,10 +186,11 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
     const [counted, setCounted] = useState<BulkResult[]>([]);
     const [applied, setApplied] = useState<BulkResult[]>();
     const [error, setError] = useState<Error>();
+    // The filters are handled in order, so a run is complete once the last one is.
     const isComplete = (totals: BulkResult[]) => !!totals[filters.length - 1]?.complete;
-    // Which jobs can be moved depends on the target, so each change of it counts them again.
     const needsTarget = verb === "Move" && !targetQueue;
 
+    // The dry run. Which jobs can be moved depends on the target, so a new target repeats it.
     useEffect(() => {
         const stopped = new AbortController();
         const requests = filters.map((each) => ({ ...each, to: targetQueue, dry_run: true }));
@@ -211,19 +214,19 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
         }));
         const totals = await runRequests(verb, requests, closed, setApplied);
         const { affected, skipped, skip_reason } = sum(totals);
-        const stopped = isComplete(totals) ? "" : " Stopped before the end.";
-        const result = `${resultVerb} ${plural(affected, "job")}.${stopped}`;
+        const stopNote = isComplete(totals) ? "" : " Stopped before the end.";
+        const result = `${resultVerb} ${plural(affected, "job")}.${stopNote}`;
         if (skipped > 0) throw new Error(`${result} Skipped ${number(skipped)}: ${skip_reason}.`);
         return result;
     }
 
     const { affected: count, skipped, skip_reason } = sum(counted);
     const summary = `${before ? label : verb} ${plural(count, "job")}`;
-    const progress =
+    const titleWhileCounting =
         counted.length > 0 ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
     return (
         <Dialog
-            title={isComplete(counted) ? `${summary}?` : progress}
+            title={isComplete(counted) ? `${summary}?` : titleWhileCounting}
             submitLabel={isComplete(counted) ? summary : verb}
             disabled={!isComplete(counted) || (count === 0 && !before)}
             {...dialogStyle(verb)}

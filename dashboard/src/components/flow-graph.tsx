@@ -15,7 +15,9 @@ import type { FlowMember } from "../lib/types";
 import { toneOf } from "./badge";
 
 const NODE = { width: 176, height: 54 };
-const GAP = { x: 48, y: 18 };
+const GAP = 18;
+/** Columns that have arrows between them are further apart. */
+const ARROW_GAP = 48;
 const GRID_COLUMNS = 5;
 const MAX_NAME_LENGTH = 20;
 const MAX_KEY_LENGTH = 14;
@@ -36,10 +38,10 @@ interface Layout {
 
 /** Arranges independent members in rows, which is more compact than dagre's single column. */
 function gridLayout(count: number): Layout {
-    const cell = { x: NODE.width + GAP.y, y: NODE.height + GAP.y };
+    const cell = { x: NODE.width + GAP, y: NODE.height + GAP };
     return {
-        width: Math.min(count, GRID_COLUMNS) * cell.x - GAP.y,
-        height: Math.ceil(count / GRID_COLUMNS) * cell.y - GAP.y,
+        width: Math.min(count, GRID_COLUMNS) * cell.x - GAP,
+        height: Math.ceil(count / GRID_COLUMNS) * cell.y - GAP,
         positions: Array.from({ length: count }, (_, i) => ({
             x: (i % GRID_COLUMNS) * cell.x,
             y: Math.floor(i / GRID_COLUMNS) * cell.y,
@@ -51,7 +53,7 @@ function gridLayout(count: number): Layout {
 /** `dependencies` holds, for each member, the indexes of the members that it waits for. */
 function graphLayout(dependencies: number[][]): Layout {
     const graph = new Graph<GraphLabel, NodeLabel, EdgeLabel>();
-    graph.setGraph({ rankdir: "LR", ranksep: GAP.x, nodesep: GAP.y });
+    graph.setGraph({ rankdir: "LR", ranksep: ARROW_GAP, nodesep: GAP });
     dependencies.forEach((_, i) => graph.setNode(`${i}`, { ...NODE }));
     dependencies.forEach((sources, i) =>
         sources.forEach((source) => graph.setEdge(`${source}`, `${i}`, {})),
@@ -99,7 +101,8 @@ function curve(points: Point[]): string {
             const previous = points[i - 1];
             if (!previous) return `M${x},${y}`;
             const middle = (previous.x + x) / 2;
-            return `C${middle},${previous.y} ${middle},${y} ${x - 1},${y}`;
+            const endX = x - 1; // The arrowhead extends a little beyond the end of the path.
+            return `C${middle},${previous.y} ${middle},${y} ${endX},${y}`;
         })
         .join("");
 }
@@ -137,6 +140,8 @@ export function FlowGraph({ members }: { members: FlowMember[] }) {
     // Members are identified by index, because dagre stores its nodes in plain objects, where a
     // key such as "__proto__" is not safe.
     const indexes = new Map(members.map(({ key }, i) => [key, i]));
+    // `after` has the keys that a member waits for. A large flow is listed only in part, so some of
+    // them may be missing.
     const dependencies = members.map(({ after }) => after.flatMap((key) => indexes.get(key) ?? []));
     const edgeCount = dependencies.flat().length;
     const drawEdges = edgeCount > 0 && edgeCount <= MAX_EDGES;

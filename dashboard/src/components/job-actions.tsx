@@ -2,6 +2,13 @@
 //
 // Which buttons appear depends on the job's state. If its handler saves its progress in steps, it
 // also depends on their undos: the compensating actions that reverse them (see undo.tsx).
+//
+// `undo.pending` counts the undos that have yet to run, and `undo.state` is one of:
+//
+//     pending   The job can be undone, but that has not begun.
+//     undoing   The job was cancelled or has failed, and a worker will run or is running its undos.
+//     undone    All undos have run. The job is dead (it has ended without success).
+//     failed    An undo has failed for good. The job is dead.
 import { Ban, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2, Undo2 } from "lucide-preact";
 import { post } from "../lib/api";
 import { link, navigate } from "../lib/router";
@@ -52,9 +59,11 @@ function DeleteDialog({ job, undo }: DialogProps) {
 
 function CancelDialog({ job }: { job: Job }) {
     async function cancel() {
-        const { pending, undoing } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
+        const { pending: isStillRunning, undoing } = await post<Cancelled>(
+            path`jobs/${job.id}/cancel`,
+        );
         if (undoing) return WILL_BE_UNDONE;
-        return pending ? "Asked the running job to stop." : "Cancelled the job.";
+        return isStillRunning ? "Asked the running job to stop." : "Cancelled the job.";
     }
     return (
         <Dialog
@@ -120,7 +129,9 @@ const retryJob = (job: Job, message: string) => () =>
 
 function UnfinishedActions({ job, steps }: JobProps) {
     const undo = steps?.undo;
+    // A job whose step sleeps or waits is "delayed" too, but has to finish that wait.
     const canRunNow = job.state === "delayed" && !steps?.waiting_for;
+    const canEdit = job.retrying && canRunNow && !job.edit_refusal;
     const runNow = canRunNow && (
         <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
     );
@@ -133,7 +144,8 @@ function UnfinishedActions({ job, steps }: JobProps) {
         />
     );
 
-    // A step that ignores the cancellation can be stopped, but an undo cannot.
+    // An undo cannot be stopped. While `cancel_requested` is set, however, the job may still be in
+    // the step during which it was cancelled, and that step can be.
     if (undo?.state === "undoing") {
         return (
             <>
@@ -146,7 +158,7 @@ function UnfinishedActions({ job, steps }: JobProps) {
     return (
         <>
             {runNow}
-            {job.retrying && canRunNow && !job.edit_refusal && <EditButton job={job} />}
+            {canEdit && <EditButton job={job} />}
             <DialogButton
                 label="Send signal"
                 icon={Send}

@@ -26,6 +26,7 @@ interface PauseButtonProps {
     label?: string;
 }
 
+/** Picks the target out of a larger object, such as a limit. */
 export const targetOf = ({ name, group, tag, arg }: Target) => ({
     name,
     group,
@@ -51,7 +52,8 @@ export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProp
             <PauseFields />
         </Dialog>
     );
-    return describeFilter(target) ? <DialogButton label={label} dialog={dialog} /> : null;
+    const isWholeQueue = !describeFilter(target);
+    return isWholeQueue ? null : <DialogButton label={label} dialog={dialog} />;
 }
 
 /** Edits `limit` or, without one, adds a limit for a group or for the whole queue. */

@@ -19,16 +19,20 @@ import { refreshAll } from "../lib/poll";
 import { navigate } from "../lib/router";
 import { Name } from "./name";
 
-/** Lists the terms that the tabs do not show, each with a link that removes it. */
+/**
+ * Returns a chip for each term, with a link that removes it. The state and "reason:cancelled" get
+ * none, because the tabs below the box show them.
+ */
 function termChips(filter: Filter) {
     const shown = { ...filter, state: null };
     if (shown.reason === "cancelled") shown.reason = null;
-    const terms = TERM_NAMES.filter((term) => shown[term]).map((term) => ({
+    const chips = TERM_NAMES.filter((term) => shown[term]).map((term) => ({
         text: formatTerm(term, shown[term]!),
         removeLink: filterLink({ [term]: null }),
     }));
-    if (filter.key) terms.push({ text: "one error", removeLink: filterLink({ key: null }) });
-    return terms;
+    // `key` selects the dead jobs with one error. Its value would mean nothing to the user.
+    if (filter.key) chips.push({ text: "one error", removeLink: filterLink({ key: null }) });
+    return chips;
 }
 
 export function SearchBox({ filter = {} }: { filter?: Filter }) {
@@ -41,7 +45,7 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
     // The highlighted completion is kept by its text, because the list changes as values load.
     const [activeText, setActiveText] = useState<string>();
 
-    const terms = termChips(filter);
+    const chips = termChips(filter);
     const finishedWords = splitWords(text);
     // The last word is still being typed, unless a space follows it.
     const lastWord = /\S$/.test(text) ? finishedWords.pop()! : "";
@@ -76,6 +80,7 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
         setOpen(false);
     }
 
+    /** "queue:mail" is a whole term and starts the search. After "queue:", the user types on. */
     function accept(completion: Completion) {
         if (completion.terms) search(finishedWords, completion.terms);
         else edit([...finishedWords, completion.text].join(" "));
@@ -89,23 +94,25 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
 
     function onKeyDown(event: KeyboardEvent) {
         if (event.key === "ArrowDown" || event.key === "ArrowUp") {
-            // An index of -1 means that nothing is highlighted. Going up from the top wraps around.
-            const next = event.key === "ArrowDown" ? activeIndex + 1 : Math.max(activeIndex, 0) - 1;
+            // Up from the first completion, or from none, leads to the last. Down from the last
+            // leads to none.
+            const above = activeIndex > 0 ? completions[activeIndex - 1] : completions.at(-1);
+            const next = event.key === "ArrowUp" ? above : completions[activeIndex + 1];
             event.preventDefault();
             setOpen(true);
-            setActiveText(completions.at(next)?.text);
+            setActiveText(next?.text);
         } else if (event.key === "Escape") {
             if (completions.length > 0) setOpen(false);
             else input.current?.blur();
-        } else if (event.key === "Backspace" && !text && !event.repeat && terms.length > 0) {
-            navigate(terms.at(-1)!.removeLink);
+        } else if (event.key === "Backspace" && !text && !event.repeat && chips.length > 0) {
+            navigate(chips.at(-1)!.removeLink);
         }
     }
 
     return (
         <form class="search" role="search" onSubmit={submit}>
             <div class="row search-field">
-                {terms.map(({ text, removeLink }) => (
+                {chips.map(({ text, removeLink }) => (
                     <a key={text} class="term" href={removeLink} aria-label={`Remove ${text}`}>
                         <Name>{text}</Name>
                         <X />
@@ -126,7 +133,7 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
                     autocapitalize="none"
                     spellcheck={false}
                     placeholder={
-                        terms.length > 0 ? "Add a filter" : "Job type, customer=42, id or any text"
+                        chips.length > 0 ? "Add a filter" : "Job type, customer=42, id or any text"
                     }
                     value={text}
                     onInput={(event) => edit(event.currentTarget.value)}

@@ -3,6 +3,9 @@
 // A step is a named part of a handler whose outcome is stored, so that a retry skips it. It runs a
 // function, sleeps, calls child jobs, or waits for a signal (a named value sent to the job). A step
 // can have an undo, which reverses it if the job fails. See doc/guides/steps.md.
+//
+// A step's `state` is what was last stored, and its `status` is what it is doing now. For example,
+// if a job died in a step, the state is still "running", but the status is "unfinished".
 import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { post } from "../lib/api";
@@ -37,7 +40,7 @@ const KINDS = {
     signal: "Signal",
 };
 
-/** Says what a suspended job is waiting for. */
+/** Says what a suspended job is waiting for. `signals` has the names that a wait accepts. */
 export function explainWaiting({ name, kind, signals, due_at }: Waiting): ComponentChildren {
     const subject = <strong>{signals || name}</strong>;
     if (kind === "call") return <>Waiting for the child jobs of {subject}.</>;
@@ -87,6 +90,7 @@ function spanOf(step: Step, now: number): Span | null {
     if (!step.started_at) return null;
     const start = Date.parse(step.started_at);
     const end = isInProgress(step) ? now : Date.parse(step.ended_at ?? step.started_at);
+    // The axis shortens long periods in which no code ran.
     const isBusy = ["function", "undo"].includes(step.kind) && step.status !== "retrying";
     return { start, end: Math.max(start, end), isBusy };
 }
@@ -113,6 +117,8 @@ type StepProps = { step: Step; job: Job };
 
 function StepDetails({ step, job }: StepProps) {
     const title = titleOf(step);
+    // The value of a step that has not ended is the progress that it has saved.
+    const hasCheckpoint = step.state === "running" && step.value !== null;
     return (
         <div class="step-details">
             <p class="muted">
@@ -120,7 +126,7 @@ function StepDetails({ step, job }: StepProps) {
                 {step.started_at && ` · ${absolute(step.started_at)}`}
                 {step.status === "retrying" && [" · next try ", <Time at={step.due_at} />]}
                 {step.key && [" · idempotency key ", <code>{step.key}</code>]}
-                {step.state === "running" && step.value !== null && " · last checkpoint:"}
+                {hasCheckpoint && " · last checkpoint:"}
             </p>
             {step.value_error && <p class="muted">{step.value_error}</p>}
             {step.value !== null && <Json label={`Value of ${title}`} value={step.value} />}
@@ -178,7 +184,8 @@ function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
 
 /** The time since the last stored step of a running job whose current step is not known. */
 function unreportedSpan({ running, next }: StepList, now: number): Span | null {
-    if (!running || running.step !== null || next) return null;
+    const isLastPage = !next;
+    if (!running || running.step !== null || !isLastPage) return null;
     const start = Date.parse(running.since);
     return { start, end: Math.max(start, now), isBusy: false };
 }
@@ -187,13 +194,11 @@ function unreportedSpan({ running, next }: StepList, now: number): Span | null {
 function StepsPager({ list: { steps, next, total } }: { list: StepList }) {
     const first = Number(route.value.query.after ?? 0);
     const lastPageStart = Math.floor((total - 1) / STEPS_PER_PAGE) * STEPS_PER_PAGE;
+    // The second page needs no "Previous page", because Pager shows "First page".
+    const previous = first > STEPS_PER_PAGE ? String(first - STEPS_PER_PAGE) : null;
     const isPartOfList = steps.length > 0 && steps.length < total;
     return (
-        <Pager
-            previous={first > STEPS_PER_PAGE ? String(first - STEPS_PER_PAGE) : null}
-            next={next}
-            last={next && String(lastPageStart)}
-        >
+        <Pager previous={previous} next={next} last={next && String(lastPageStart)}>
             {isPartOfList &&
                 `${number(first + 1)}–${number(first + steps.length)} of ${number(total)}`}
         </Pager>
@@ -206,6 +211,7 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
     const spans = list.steps.map((step) => spanOf(step, now));
     const unreported = unreportedSpan(list, now);
     const scale = timeScale([...spans, unreported].filter((span) => span !== null));
+    const hasBars = scale.start > 0;
     return (
         <Card title="Steps" aside={<span class="muted">{number(list.total)}</span>}>
             <div class="card-body steps">
@@ -231,7 +237,7 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
                         </li>
                     )}
                 </ol>
-                {scale.start > 0 && (
+                {hasBars && (
                     <p class="muted">
                         The axis starts at {absolute(new Date(scale.start).toISOString())}.
                         {scale.breaks.length > 0 && " Hatched periods are shortened."}

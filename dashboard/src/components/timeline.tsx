@@ -36,9 +36,14 @@ function Log({ log, log_dropped }: { log: string | null; log_dropped?: number })
     return log ? <Code label="Log">{note + log}</Code> : null;
 }
 
-type AttemptProps = { attempt: Attempt; title: string; error: Job["last_error"] };
+interface AttemptProps {
+    attempt: Attempt;
+    title: string;
+    /** Replaces the shortened error that the attempt itself has. */
+    fullError: Job["last_error"];
+}
 
-function AttemptEntry({ attempt, title, error }: AttemptProps) {
+function AttemptEntry({ attempt, title, fullError }: AttemptProps) {
     const { started, ended, worker, shared, cpu_time, peak_memory } = attempt;
     const outcome = attempt.outcome ?? "unknown";
     if (outcome === "edited") {
@@ -65,7 +70,7 @@ function AttemptEntry({ attempt, title, error }: AttemptProps) {
                 {cpu_time !== null && ` · CPU ${duration(cpu_time)}`}
                 {peak_memory !== null && ` · peak memory ${bytes(peak_memory)}`}
             </p>
-            <JobError {...(error ?? attempt)} />
+            <JobError {...(fullError ?? attempt)} />
             <Log {...attempt} />
             {shared && (
                 <p class="muted">Another job in the same process may have caused the crash.</p>
@@ -88,7 +93,8 @@ function lastErrorToShow({ last_error, state }: Job): Job["last_error"] {
 export function Timeline({ job }: { job: Job }) {
     const { history } = job;
 
-    // Of most done jobs, the store keeps only a summary with the last attempt.
+    // Of most done jobs, the store keeps only a summary with the last attempt. That shows as
+    // fewer entries than runs. A run that released the job is not counted in `attempt`.
     const expectedEntries = Math.min(job.attempt + job.releases, MAX_HISTORY);
     const isSummary = job.state === "done" && history.length < expectedEntries;
     const isComplete = history.length < MAX_HISTORY && !isSummary;
@@ -125,7 +131,7 @@ export function Timeline({ job }: { job: Job }) {
                         key={index}
                         attempt={attempt}
                         title={titleOf(attempt)}
-                        error={index === errorIndex ? error : null}
+                        fullError={index === errorIndex ? error : null}
                     />
                 ))
                 .reverse()}

@@ -26,13 +26,16 @@ const TABS = [
 
 const jobNoun = () => (route.value.query.reason === "cancelled" ? "cancelled job" : "dead job");
 
-/** Selects the jobs of one group, or of all groups on the screen. */
+/** Selects the jobs of one group, or of all groups on the screen. `key` identifies the group. */
 function filterOf(group?: DeadGroup) {
     const { queue, reason } = route.value.query;
     return { state: "dead", queue, reason, name: group?.display_name, key: group?.key };
 }
 
-/** Groups the newest dead jobs or, with scan=all, adds up the groups of all of them. */
+/**
+ * One request groups only the newest dead jobs. After a click on "Count all", which puts scan=all
+ * into the URL, this requests the older ones too and adds up their groups.
+ */
 async function loadGroups(stopped: AbortSignal): Promise<DeadGroups> {
     const { queue, reason, scan } = route.value.query;
     const groups = new Map<string, DeadGroup>();

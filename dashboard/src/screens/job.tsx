@@ -48,16 +48,18 @@ function ResultCard({ job }: { job: Job }) {
  * it is an envelope: a framework's serialized job, with a copy of its arguments in `$arguments`.
  */
 function ArgumentsCard({ job }: { job: Job }) {
+    // The properties of a serialized PHP object, decoded so that they are readable.
     const properties = useMemo(() => phpProperties(job), [job.payload]);
     const hasEnvelope = "$arguments" in Object(job.payload);
-    const hasMore = JSON.stringify(job.payload ?? {}) !== JSON.stringify(job.arguments);
+    const hasMoreThanArguments =
+        JSON.stringify(job.payload ?? {}) !== JSON.stringify(job.arguments);
     return (
         <Card title="Arguments">
             <ArgumentList job={job} />
             {job.payload_error ? (
                 <p class="card-body muted">{job.payload_error}</p>
             ) : (
-                <details open={hasMore && !hasEnvelope}>
+                <details open={hasMoreThanArguments && !hasEnvelope}>
                     <summary class="card-body muted">
                         {hasEnvelope ? "Envelope" : "Payload"}
                     </summary>
@@ -222,8 +224,9 @@ function NotFound() {
 }
 
 export function JobScreen({ id }: { id: string }) {
+    // Polling ends once the job is done: it no longer changes, and finding it among the done jobs
+    // can be slow. This is an id and not a flag, because the component is reused for other jobs.
     const [doneId, setDoneId] = useState("");
-    // A done job no longer changes, and each request for it may read much of the history.
     const intervalMs = doneId === id ? ONCE : INTERVAL_MS;
     const resource = usePoll<Job>(path`jobs/${id}`, {}, intervalMs);
     const job = resource.data;

@@ -6,7 +6,8 @@
 // - the matching jobs or, if there is no filter beyond a queue, the newest ones.
 //
 // A filter by more than state and queue is a search. The server must then read the jobs one by one,
-// so the counts and the list arrive in parts.
+// so the counts and the list arrive in parts. A search can need two breakdowns: one of all states,
+// which gives the tabs their counts, and one of the current tab, which is displayed.
 //
 // Two terms of a filter select among the dead jobs, and so imply a state: `reason` says why they
 // died, and `key` identifies one error.
@@ -35,9 +36,9 @@ const INTERVAL_MS = 5000;
 const BREAKDOWN_INTERVAL_MS = 15_000;
 const PAGE_SIZE = 50;
 /** How long a search keeps requesting parts of its list. */
-const SEARCH_MS = 60_000;
+const LIST_TIME_LIMIT_MS = 60_000;
 /** How long a search keeps requesting parts of its counts. */
-const COUNTING_MS = 10_000;
+const COUNT_TIME_LIMIT_MS = 10_000;
 const MIN_BREAKDOWN_JOBS = 10;
 const ALL_TAB = "";
 const STATE_TABS = [ALL_TAB, ...WAITING_TABS, "running", "done", "dead", "cancelled"];
@@ -60,7 +61,7 @@ function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
         // The API's breakdown cannot select jobs by the signal that they wait for.
         if (!enabled || filter.signal) return undefined;
         // Without a search every job matches, so one request gives a large enough sample.
-        const timeLimitMs = isSearch(filter) ? COUNTING_MS : 0;
+        const timeLimitMs = isSearch(filter) ? COUNT_TIME_LIMIT_MS : 0;
         return loadBreakdown(filter, countAll ? Infinity : timeLimitMs, stopped, showPartial);
     }
 
@@ -93,13 +94,14 @@ function useTabBreakdown(filter: Filter, countAll: boolean, matches: Breakdown |
  * Maps each tab to its count, given the counts by state. The totals leave out "retrying", because
  * those jobs are also counted as ready, delayed or blocked.
  */
-function countsOfTabs(states: Record<string, number | null | undefined>) {
+function countsOfTabs(states: Record<string, number | null | undefined>): Record<string, number> {
     const sum = (...names: string[]) =>
         names.reduce((total, name) => total + (states[name] ?? 0), 0);
     const waiting = sum("ready", "delayed", "blocked");
-    const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, sum(tab)]));
     const all = waiting + sum("reserved", "done", "dead", "cancelled");
-    return Object.assign(counts, { [ALL_TAB]: all, waiting, running: sum("reserved") });
+    // Each tab has the name of its state, except for the three that are replaced here.
+    const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, states[tab] ?? 0]));
+    return { ...counts, [ALL_TAB]: all, waiting, running: sum("reserved") };
 }
 
 interface StateTabsProps {
@@ -178,7 +180,11 @@ function SharedError({ id }: { id: string }) {
     );
 }
 
-type ListProps = { filter: Filter; queues: string[] };
+interface ListProps {
+    filter: Filter;
+    /** The queues that have matching jobs. The list's buttons set a pause or limit in each. */
+    queues: string[];
+}
 
 function NewestList(props: ListProps) {
     const list = usePoll<NewestJobs>("newest", { queue: props.filter.queue }, INTERVAL_MS);
@@ -206,7 +212,7 @@ async function loadPage(
     stopped: AbortSignal,
     showPartial: (page: JobPage) => void,
 ) {
-    const deadline = performance.now() + SEARCH_MS;
+    const deadline = performance.now() + LIST_TIME_LIMIT_MS;
     const mayContinue = () => performance.now() < deadline && !stopped.aborted;
 
     let list = await get<JobPage>("jobs", { ...params, limit: PAGE_SIZE });
@@ -230,8 +236,9 @@ function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
 function MatchingList(props: ListProps) {
     const { filter } = props;
     const { after } = route.value.query;
+    const currentUrl = linkWith({ after });
     const list = useResource<JobPage>(
-        linkWith({ after }),
+        currentUrl,
         (stopped, showPartial) => loadPage({ ...filter, after }, stopped, showPartial),
         intervalOf(filter, INTERVAL_MS),
     );
@@ -271,6 +278,7 @@ function MatchingList(props: ListProps) {
                     </>
                 )}
             </LoadedCard>
+            {/* With many queues, the server reads only those that had jobs at its last count. */}
             {list.data?.sampled_at && (
                 <Notice tone="info">
                     This list skips the queues that had no such jobs{" "}

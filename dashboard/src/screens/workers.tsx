@@ -90,12 +90,13 @@ const COLUMNS: Column<Worker>[] = [
     { title: "Started", cell: ({ started_at }) => <Time at={started_at} /> },
 ];
 
+/** A row has two pause buttons: one for its worker, and one for all workers on the same host. */
 function actionsColumn(pauses: WorkerList["pauses"]): Column<Worker> {
-    const pauseToggle = (worker: string) =>
-        pauses.some((pause) => pause.worker === worker) ? (
-            <ResumeWorkerButton worker={worker} />
+    const pauseToggle = (idOrHost: string) =>
+        pauses.some((pause) => pause.worker === idOrHost) ? (
+            <ResumeWorkerButton worker={idOrHost} />
         ) : (
-            <PauseWorkerButton worker={worker} />
+            <PauseWorkerButton worker={idOrHost} />
         );
     return {
         title: "Actions",

@@ -24,6 +24,9 @@ use Psr\Log\LogLevel;
  */
 final class FailureLogger
 {
+    /** Those of ASCII, and U+0080 to U+009F in UTF-8. */
+    private const CONTROL_CHARACTERS = '/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/';
+
     private function __construct(private readonly LoggerInterface $logger) {}
 
     /** Adds the listeners that write to $logger, and returns the worker. Call it before run(). */
@@ -78,6 +81,7 @@ final class FailureLogger
             $context['exception'] = $exception;
             $cause = get_debug_type($exception) . ': ' . $exception->getMessage();
         } elseif (isset($event->data['trace'])) {
+            // Nothing was thrown, but the worker recorded where the job was. Loggers take a trace only in an exception.
             $context['exception'] = RecordedException::applyTrace(new \RuntimeException($cause), $event->data);
         }
         $level = $exception instanceof RetryAfter ? LogLevel::WARNING : LogLevel::ERROR;
@@ -106,10 +110,10 @@ final class FailureLogger
     /** Whether the job died of an attempt that logAttempt() has logged as an error. */
     private static function wasLoggedAsError(JobInfo $job): bool
     {
-        $reasons = ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'];
+        $reasonsAfterAttempt = ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'];
         $lastAttempt = array_slice($job->history, -1)[0] ?? [];
 
-        return in_array($job->reason, $reasons, true) &&
+        return in_array($job->reason, $reasonsAfterAttempt, true) &&
             in_array($lastAttempt['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true) &&
             ($job->lastError['class'] ?? null) !== RetryAfter::class;
     }
@@ -123,7 +127,7 @@ final class FailureLogger
     {
         $write = fn() => $this->logger->log(
             $level,
-            (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message),
+            (string) preg_replace(self::CONTROL_CHARACTERS, ' ', $message),
             $context,
         );
         if (!function_exists('Sentry\withScope')) {

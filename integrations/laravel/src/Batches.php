@@ -22,6 +22,8 @@ use JobQueue\Internal\QueueInternals;
  *
  * The class is not final, so that tests can mock it.
  *
+ * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
+ *
  * @internal
  */
 class Batches extends DatabaseBatchRepository
@@ -50,7 +52,7 @@ class Batches extends DatabaseBatchRepository
     {
         $batch = $this->find($batchId);
         parent::delete($batchId, ...$arguments);
-        $this->setRefusalIfCancelled($batch, null);
+        $this->setRefusalIfCancelled($batch, refusal: null);
     }
 
     public function prune(\DateTimeInterface $before, ...$arguments)
@@ -68,7 +70,12 @@ class Batches extends DatabaseBatchRepository
         return $this->pruneWithRefusals($before, fn() => parent::pruneCancelled($before, ...$arguments));
     }
 
-    /** @return \Generator<object> rows whose `options` are still serialized, because a closure would load its models */
+    /**
+     * Yields the rows of the batches that have callbacks. Their `options` stay serialized, because unserializing a
+     * closure would load the Eloquent models that it has captured.
+     *
+     * @return \Generator<object>
+     */
     public function rowsWithCallbacks(): \Generator
     {
         if (!$this->connection->getSchemaBuilder()->hasTable($this->table)) {
@@ -96,19 +103,20 @@ class Batches extends DatabaseBatchRepository
     /** Calls $prune, removes the refusals of the batches that it has deleted, and returns its count. */
     private function pruneWithRefusals(\DateTimeInterface $before, \Closure $prune): int
     {
+        // Laravel returns only a count, so this query runs before and after $prune to find out which batches are gone.
         $cancelledQuery = $this->connection
             ->table($this->table)
             ->useWritePdo()
             ->whereNotNull('cancelled_at')
             ->where('created_at', '<', $before->getTimestamp());
-        $connections = [];
+        $queueConnectionsByBatch = [];
         foreach ($cancelledQuery->lazyById(100) as $row) {
-            $connections[$row->id] = $this->queueConnectionOf($this->toBatch($row));
+            $queueConnectionsByBatch[$row->id] = $this->queueConnectionOf($this->toBatch($row));
         }
         $count = $prune();
         $remaining = $cancelledQuery->pluck('id', 'id')->all();
-        foreach (array_diff_key($connections, $remaining) as $id => $connection) {
-            $this->setRefusal($connection, $id, null);
+        foreach (array_diff_key($queueConnectionsByBatch, $remaining) as $id => $queueConnection) {
+            $this->setRefusal($queueConnection, $id, refusal: null);
         }
 
         return $count;
@@ -123,19 +131,22 @@ class Batches extends DatabaseBatchRepository
 
     private function queueConnectionOf(Batch $batch): string
     {
-        $connection = $batch->options['connection'] ?? $this->app['config']['queue.default'];
+        $queueConnection = $batch->options['connection'] ?? $this->app['config']['queue.default'];
+        if ($queueConnection instanceof \UnitEnum) {
+            return (string) ($queueConnection->value ?? $queueConnection->name);
+        }
 
-        return (string) ($connection instanceof \UnitEnum ? $connection->value ?? $connection->name : $connection);
+        return (string) $queueConnection;
     }
 
     /**
      * Stores the refusal once the current transaction has committed, or removes it if it is null. An error of the store
      * is only reported, because the batch has been changed and its callbacks must still run.
      */
-    private function setRefusal(string $connection, string $batchId, ?string $refusal): void
+    private function setRefusal(string $queueConnection, string $batchId, ?string $refusal): void
     {
-        $write = function () use ($connection, $batchId, $refusal): void {
-            $driver = Queue::of($this->app, $connection);
+        $write = function () use ($queueConnection, $batchId, $refusal): void {
+            $driver = Queue::of($this->app, $queueConnection);
             if ($driver) {
                 QueueInternals::refuseBatchRetries($driver->native(), $batchId, $refusal);
             }

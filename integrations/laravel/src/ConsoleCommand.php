@@ -43,15 +43,16 @@ final class ConsoleCommand extends Command
     public function handle(): int
     {
         if (!($this->input instanceof ArgvInput)) {
-            // Artisan::call() has no raw command line to pass on. This throws for an unknown option, which would
-            // otherwise be ignored.
+            // With Artisan::call(), there is no raw command line from which the library could read its options. bind()
+            // throws for such an option, which would otherwise be ignored.
             $this->input->bind($this->getDefinition());
         }
         $line = self::parse($this->input);
         $artisan = $this->getApplication();
         // Some commands are Artisan's own: `jobqueue work` runs jobqueue:work, for example.
-        if ($artisan->has($line->frameworkName())) {
-            return $artisan->find($line->frameworkName())->run($line->frameworkInput(), $this->output->getOutput());
+        $artisanName = $line->frameworkName();
+        if ($artisan->has($artisanName)) {
+            return $artisan->find($artisanName)->run($line->frameworkInput(), $this->output->getOutput());
         }
 
         if (!extension_loaded('jobqueue')) {
@@ -88,6 +89,7 @@ final class ConsoleCommand extends Command
 
     private function runOnStore(CommandLine $line): int
     {
+        // storeName() is the value of --connection. Queue::of() returns null for a connection with another driver.
         $default = config('queue.default');
         $connection = $line->storeName() ?? (Queue::of($this->laravel, $default) ? $default : Settings::CONNECTION);
         $driver = Queue::of($this->laravel, $connection);

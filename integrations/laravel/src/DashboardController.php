@@ -154,6 +154,7 @@ final class DashboardController
     private static function splitUrl(Request $request): array
     {
         $segments = explode('/', $request->getPathInfo());
+        // For the route "jobqueue/{path?}", the prefix has two segments: "" before the leading slash, and "jobqueue".
         $prefixLength = substr_count($request->route()->uri(), '/') + 1;
         $prefix = implode('/', array_slice($segments, 0, $prefixLength));
         $path = implode('/', array_slice($segments, $prefixLength));
@@ -177,7 +178,7 @@ final class DashboardController
     }
 
     /** Clears the pause flags in Laravel's cache, which queue:work reads. Older versions of Laravel have none. */
-    private function resumeInLaravel(string $queue, bool $all): void
+    private function resumeInLaravel(string $queue, bool $endsGlobalPause): void
     {
         $manager = $this->app['queue'];
         // Laravel pauses by connection name, and jobqueue may also serve the names of connections that it replaces.
@@ -186,7 +187,7 @@ final class DashboardController
                 $manager->resume($connection, $queue);
             }
         }
-        if ($all && method_exists($manager, 'resumeAll')) {
+        if ($endsGlobalPause && method_exists($manager, 'resumeAll')) {
             $manager->resumeAll();
         }
     }

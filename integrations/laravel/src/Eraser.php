@@ -16,6 +16,9 @@ use JobQueue\JobInfo;
  * The library deletes the jobs in its own store. It calls listEmbedded() to look inside a job's chain, and erase() for
  * the copies that Laravel keeps in failed_jobs and job_batches. Queue's constructor registers both.
  *
+ * Queue is this package's queue driver, and its native() is the library's JobQueue\Queue. An envelope is Laravel's own
+ * JSON payload, which the library stores inside the payload of its job.
+ *
  * @internal
  */
 final class Eraser
@@ -26,7 +29,11 @@ final class Eraser
     /** The pages are small, because they include the payloads. */
     private const PAGE_SIZE = 50;
 
-    /** A job's context has the key "$origin" if its chain has earlier jobs, and "$eraser" if it has later ones. */
+    /**
+     * Only a job with one of these context keys can match through its chain, so other payloads need not be parsed.
+     * JobOptions sets "$origin" on a job that follows another, and "$eraser" on one whose erasure needs Laravel, as
+     * when it carries later jobs. The dollar sign marks a key as internal.
+     */
     private const CHAIN_CONTEXT_KEYS = ['$origin', '$eraser'];
 
     public function __construct(private readonly Queue $driver) {}
@@ -39,13 +46,13 @@ final class Eraser
      */
     public function listEmbedded(JobInfo $job): array
     {
-        $payload = json_decode(Payload::envelopeOf($job) ?? '', true);
+        $envelope = json_decode(Payload::envelopeOf($job) ?? '', true);
         $items = [];
-        foreach (SerializedJob::chainOf(SerializedJob::commandOf($payload)) as $command) {
+        foreach (SerializedJob::chainOf(SerializedJob::commandOf($envelope)) as $command) {
             // A serialized object begins with O:length:"class".
             $class = explode('"', $command, 3)[1] ?? '';
             $fields = ['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]];
-            $tagsAndArguments = SerializedJob::payloadFields($command, Payload::isHidden($payload));
+            $tagsAndArguments = SerializedJob::payloadFields($command, Payload::isHidden($envelope));
             $message = $this->messageOf($fields + $tagsAndArguments);
             $items[] = [$message['job'], $message['payload']] + Arr::only($message, ['sensitive', 'tags', 'group']);
         }
@@ -53,7 +60,7 @@ final class Eraser
         return $items;
     }
 
-    /** Converts Laravel's decoded payload to the named arguments of JobQueue\Queue::push(). */
+    /** Converts a decoded envelope to the named arguments of JobQueue\Queue::push(). */
     public function messageOf(array $fields): array
     {
         $envelope = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_INVALID_UTF8_SUBSTITUTE | JSON_THROW_ON_ERROR);
@@ -73,7 +80,7 @@ final class Eraser
         $filter = new ErasureFilter($criteria, $this);
         [$count, $keptJobIds] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
         $keptBatchIds = (new BatchEraser($filter))->erase($dryRun);
-        $storeOptions = $this->optionsForOtherStores($filter, $erased);
+        $connectionOptions = $this->optionsForOtherStores($filter, $erased);
         $problems = [
             self::problem(
                 'only some jobs match in the chains of these failed jobs, which queue:forget deletes',
@@ -83,7 +90,7 @@ final class Eraser
                 'repeat this when these batches, whose callbacks match, have finished or are cancelled',
                 $keptBatchIds,
             ),
-            self::problem('other stores may have matching jobs, so repeat this with', $storeOptions),
+            self::problem('other stores may have matching jobs, so repeat this with', $connectionOptions),
         ];
 
         return [$count, implode('; ', array_filter($problems))];

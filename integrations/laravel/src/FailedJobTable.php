@@ -19,6 +19,8 @@ use JobQueue\ActionIncomplete;
  * The store refuses to delete a job with "pending undos": steps that may still have to be reversed, such as a charge
  * that needs a refund. Such a job also keeps its row, and the deletion throws ActionIncomplete.
  *
+ * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
+ *
  * @internal
  */
 final class FailedJobTable extends DatabaseUuidFailedJobProvider
@@ -58,18 +60,26 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $this->deleteWithDeadJobs(fn() => parent::prune($before, ...$arguments));
     }
 
-    /** Calls $deleteRows, deletes the dead jobs of the rows that are gone afterwards, and returns the call's result. */
+    /**
+     * Calls $deleteRows, which is Laravel's flush() or prune(), deletes the dead jobs of those rows, and returns the
+     * call's result. Laravel can neither skip rows nor say which ones it has deleted, so this:
+     *
+     * 1. notes each row's dead job, and copies the rows that must stay;
+     * 2. lets Laravel delete, and checks which rows are left;
+     * 3. inserts the copied rows again if they are gone;
+     * 4. asks the store to delete the job of every row that Laravel deleted. For a restored row the store refuses, and
+     *    that exception tells the user why the row remains.
+     */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
         $deadIdsByConnection = $this->deadIdsByConnection();
-
-        // Laravel's flush() and prune() cannot skip rows, so those that must stay are read first and inserted again.
         $rowsToKeep = $this->rowsWithPendingUndos($deadIdsByConnection);
+
         $result = $deleteRows();
         $untouchedUuids = $deadIdsByConnection ? array_flip($this->ids()) : [];
+
         $this->restoreRows(array_diff_key($rowsToKeep, $untouchedUuids));
 
-        // This includes the jobs of the restored rows, so that the store's refusal tells the user why they remain.
         $refusals = [];
         foreach ($deadIdsByConnection as $connection => $deadIds) {
             $deadIdsOfDeletedRows = array_diff_key($deadIds, $untouchedUuids);

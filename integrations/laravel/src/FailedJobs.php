@@ -22,6 +22,8 @@ use JobQueue\State;
  * The failures of other queue drivers are still kept in that table, so most methods combine both sources. A cancelled
  * job is dead too. It is not listed or counted, but it is found by id, flushed and pruned.
  *
+ * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
+ *
  * @internal
  */
 final class FailedJobs extends DatabaseUuidFailedJobProvider
@@ -33,7 +35,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             $app['config']['queue.failed.database'],
             $app['config']['queue.failed.table'] ?? 'failed_jobs',
         );
-        // A developer may have neither the extension nor the table. The table in Fallback's SQLite file is used then.
+        // On a developer's machine without the extension, Fallback keeps the jobs in an SQLite file. If the application
+        // has no table of failed jobs, this object is initialized again with the table in that file.
         if (
             Fallback::isActive($app) &&
             extension_loaded('pdo_sqlite') &&
@@ -52,12 +55,15 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** Inserts a row only for other queue drivers. Job::delete() has already stored a jobqueue job as dead. */
     public function log($connection, $queue, $payload, $exception, ...$arguments)
     {
-        return Queue::of($this->app, $connection)
-            ? json_decode($payload)->uuid ?? null
-            : parent::log($connection, $queue, $payload, $exception, ...$arguments);
+        $usesJobqueue = Queue::of($this->app, $connection) !== null;
+        if ($usesJobqueue) {
+            return json_decode($payload)->uuid ?? null;
+        }
+
+        return parent::log($connection, $queue, $payload, $exception, ...$arguments);
     }
 
-    /** The latest dispatch comes first. */
+    /** Returns the ids of the dead jobs, the most recently dispatched first, and then those in the table. */
     public function ids($queue = null, ...$arguments)
     {
         $deadIds = $this->deadRows($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys();
@@ -84,6 +90,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     {
         $rows = [];
         foreach ($this->deadRows()->concat($this->hasTable() ? parent::all(...$arguments) : []) as $row) {
+            // A dead job that also has a row in the table is listed once.
             $rows[$row->id] ??= ['time' => $row->failed_at, 'row' => $convert($row)];
         }
 
@@ -92,16 +99,17 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function count($connection = null, $queue = null, ...$arguments)
     {
-        $ids = $this->deadRows($queue)
+        $deadIds = $this->deadRows($queue)
             ->when($connection, fn($rows) => $rows->where('connection', $connection))
             ->pluck('id')
             ->all();
         if (!$this->hasTable()) {
-            return count(array_unique($ids));
+            return count(array_unique($deadIds));
         }
 
-        // A dead job that also has a row counts once.
-        return count(array_diff(array_unique($ids), parent::ids())) + parent::count($connection, $queue, ...$arguments);
+        $deadIdsWithoutRow = array_diff(array_unique($deadIds), parent::ids());
+
+        return count($deadIdsWithoutRow) + parent::count($connection, $queue, ...$arguments);
     }
 
     public function find($id, ...$arguments)

@@ -27,7 +27,7 @@ use OpenTelemetry\API\Trace\TracerProviderInterface;
  */
 final class TracedQueue implements QueueInterface
 {
-    /** The span of the push() that is in progress. */
+    /** The span of the push() that is in progress, until the first job.pushed event has described its job. */
     private ?SpanInterface $pushSpan = null;
 
     /** Receives the calls. It is $queue or, after using(), the Queue that writes through that connection. */
@@ -187,8 +187,10 @@ final class TracedQueue implements QueueInterface
     private function createFlow(\Closure $create, iterable $jobs, array $options): string
     {
         return $this->inSpan(static function (SpanInterface $span) use ($create, $jobs, $options): string {
-            foreach (array_intersect_key($options, array_flip(['then', 'catch', 'finally'])) as $name => $callback) {
-                $options[$name] = self::tracedJob($callback);
+            foreach (['then', 'catch', 'finally'] as $callback) {
+                if (isset($options[$callback])) {
+                    $options[$callback] = self::tracedJob($options[$callback]);
+                }
             }
             $id = $create(self::tracedJobs($span, $jobs), ...$options);
             assert(is_string($id));

@@ -39,6 +39,7 @@ trait InteractsWithJobs
     /** Replaces the queue if the extension is not loaded, and is null otherwise. */
     private ?PushRecorder $pushRecorder = null;
     private ?JobRunner $jobRunner = null;
+    /** Remembers the pushed jobs for the assertions, if the extension is loaded. */
     private ?PushLog $jobPushLog = null;
     /** Imitates rollbacks for a queue in memory. Its check() removes the jobs that were rolled back. */
     private ?MemoryTransactions $jobTransactions = null;
@@ -55,8 +56,8 @@ trait InteractsWithJobs
      *
      * Choose the store by what the test needs:
      *
-     * - Your test database, for pushes and doneStatement() to commit or roll back with your transactions.
-     * - Redis, for the push option `guard` and executeFenced().
+     * - Your test database, for pushes and Job::doneStatement() to commit or roll back with your transactions.
+     * - Redis, for the push option `guard` and Job::executeFenced(), which use your own Redis keys.
      * - "memory:", for advanceTime().
      *
      * @param array<string, mixed> $options as for the constructor of Queue
@@ -75,7 +76,7 @@ trait InteractsWithJobs
         }
         $this->jobQueue = $queue = new Queue($dsn, $options + ['persistent' => false]);
         $this->jobTransactions = str_starts_with($dsn, 'memory:') ? new MemoryTransactions($queue) : null;
-        QueueInternals::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
+        $this->redirectJobQueuesTo($queue);
         $queue->migrate(); // Creates the tables now, before a transaction of the test can block that.
 
         // Empties the store. withoutUndo also deletes the jobs that would first have to reverse their finished steps.
@@ -125,6 +126,7 @@ trait InteractsWithJobs
         }
         $attempts = 0;
         $this->snapshotCommittedJobs();
+        // Each iteration runs one job, and yields the number of attempts so far.
         foreach ($this->jobRunner()->run($throw) as $attempts) {
             $this->snapshotCommittedJobs();
             if ($attempts > $limit) {
@@ -144,6 +146,7 @@ trait InteractsWithJobs
      */
     protected function advanceTime(\DateInterval|int|float $seconds): void
     {
+        // A schedule counts from the time at which it is stored, so that must happen first.
         $this->jobWorker()->storeSchedules();
         QueueInternals::advanceTime($this->jobQueue(), $seconds);
     }
@@ -170,13 +173,13 @@ trait InteractsWithJobs
     protected function pushedJobs(string|object|null $job = null, ?callable $where = null): array
     {
         $name = $job === null ? null : self::jobName($job);
-        $payload = is_object($job) ? $this->serializedPayload($job) : null;
+        $expectedPayload = is_object($job) ? $this->comparablePayload($job) : null;
 
         return array_values(
             array_filter(
                 $this->snapshotCommittedJobs(),
                 fn(JobInfo $info): bool => ($name === null || $info->name === $name) &&
-                    ($payload === null || self::comparable($info->payload) === $payload) &&
+                    ($expectedPayload === null || self::comparable($info->payload) === $expectedPayload) &&
                     ($where === null || $where($info)),
             ),
         );
@@ -247,6 +250,12 @@ trait InteractsWithJobs
         $this->jobPushLog = null;
     }
 
+    /** Makes every Queue object act as $queue, with the wait() and the rollbacks that this trait describes. */
+    private function redirectJobQueuesTo(Queue $queue): void
+    {
+        QueueInternals::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
+    }
+
     private function jobRunner(): JobRunner
     {
         return $this->jobRunner ??= new JobRunner($this->jobQueue(), $this->createJobWorker($this->jobQueue()));
@@ -298,7 +307,7 @@ trait InteractsWithJobs
     /**
      * Returns the payload as it is read back from a queue, in comparable form.
      */
-    private function serializedPayload(object $job): string
+    private function comparablePayload(object $job): string
     {
         if ($this->pushRecorder) {
             return self::comparable(PushRecorder::payloadOf($job));
@@ -310,7 +319,7 @@ trait InteractsWithJobs
         try {
             return self::comparable($queue->find($queue->push($job))?->payload);
         } finally {
-            QueueInternals::replaceAll($this->jobQueue(), $this->runPendingJobs(...), $this->jobTransactions);
+            $this->redirectJobQueuesTo($this->jobQueue());
         }
     }
 

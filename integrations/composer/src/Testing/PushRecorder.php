@@ -60,6 +60,7 @@ final class PushRecorder
         $queue = $object instanceof Queue ? $object : self::skip("$method()");
 
         return match (explode('::', $method)[1]) {
+            // `options` holds the named arguments that push() collects in ...$options.
             'push' => $this->push($queue, $arguments + (array) $arguments['options']),
             'pushMany' => $this->pushMany($queue, $arguments),
             'batch', 'chain', 'graph' => $this->createFlow($queue, $arguments),
@@ -162,6 +163,7 @@ final class PushRecorder
         /** @var array{jobs: iterable<mixed>, onChunk?: ?callable} $arguments */
         $ids = [];
         foreach ($arguments['jobs'] as $item) {
+            // An item is a job, or [job, payload, option => value, ...].
             $item = is_array($item) ? $item : [$item];
             $ids[] = $this->push(
                 $queue,
@@ -222,7 +224,7 @@ final class PushRecorder
         $payload = self::constructorArguments($job);
         // The attribute's `unique` and `group` each name a constructor argument. If that is $userId = 7 in the job
         // "sync", the unique key is "sync:7" and the group is "userId:7".
-        $key = static function (?string $prefix, ?string $argument) use ($payload): ?string {
+        $prefixedValue = static function (?string $prefix, ?string $argument) use ($payload): ?string {
             $value = $payload[$argument ?? ''] ?? null;
 
             return is_scalar($value) ? "$prefix:$value" : null;
@@ -236,8 +238,8 @@ final class PushRecorder
             'priority' => $attribute->priority,
             'delay' => $attribute->delay,
             'expires' => $attribute->expires,
-            'unique' => $key($attribute->name, $attribute->unique),
-            'group' => $key($attribute->group, $attribute->group),
+            'unique' => $prefixedValue(prefix: $attribute->name, argument: $attribute->unique),
+            'group' => $prefixedValue(prefix: $attribute->group, argument: $attribute->group),
         ];
     }
 
@@ -255,21 +257,22 @@ final class PushRecorder
         $readyAt =
             $push['at'] ??
             ($delay instanceof \DateInterval ? $now->add($delay) : $now->modify(sprintf('+%d msec', $delay * 1000)));
-        $values =
-            [
-                'id' => $push['id'] ?? bin2hex(random_bytes(16)),
-                'name' => $push['name'] ?? $push['job'],
-                'payload' => self::payloadOf($push['payload'] ?? null),
-                'state' => $readyAt > $now ? State::Delayed : State::Ready,
-                'enqueuedAt' => $now,
-                'availableAt' => self::payloadOf($readyAt),
-                'attempt' => 1,
-                'history' => [],
-            ] +
-            array_intersect_key($push, self::PROPERTIES) +
-            self::PROPERTIES;
+        $values = [
+            'id' => $push['id'] ?? bin2hex(random_bytes(16)),
+            'name' => $push['name'] ?? $push['job'],
+            'payload' => self::payloadOf($push['payload'] ?? null),
+            'state' => $readyAt > $now ? State::Delayed : State::Ready,
+            'enqueuedAt' => $now,
+            'availableAt' => self::payloadOf($readyAt), // makes the date immutable
+            'attempt' => 1,
+            'history' => [],
+        ];
+        $givenProperties = array_intersect_key($push, self::PROPERTIES);
+        $values += $givenProperties + self::PROPERTIES;
+
         // The other arguments are options. The keys 0 and 1 are the job and the payload in an item of pushMany().
-        $values['options'] = array_diff_key($push, $values, array_flip([0, 1, 'job', 'options', 'delay', 'at']));
+        $notOptions = [...array_keys($values), 0, 1, 'job', 'options', 'delay', 'at'];
+        $values['options'] = array_diff_key($push, array_flip($notOptions));
         if (isset($push['tags'])) {
             $values['options']['tags'] = (array) $push['tags'];
         }
