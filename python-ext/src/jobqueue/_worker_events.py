@@ -35,13 +35,17 @@ class WorkerEvents:
         self._child_started_count = 0
 
     def fire_or_exit(self, runner: Runner, name: str, data: dict[str, Any] | None = None) -> None:
+        """Calls an event's listeners. Raises SystemExit if one of them called sys.exit()."""
         system_exit = self._fire(runner, name, data)
         if system_exit is not None:
             raise system_exit
 
-    def fire_between_jobs(self, runner: Runner, *details: Any) -> None:
-        """Fires an event that the C library reports. `details` are as in listeners_and_event()."""
-        self.retire_on_exit(runner.fire(*self.listeners_and_event(*details)))
+    def fire_between_jobs(
+        self, runner: Runner, name: str, job: Job | None, queue: str | None, data: dict[str, Any]
+    ) -> None:
+        """Fires an event that the C library reports, such as job.crashed."""
+        listeners, event = self.listeners_and_event(name, job, queue, data)
+        self.retire_on_exit(runner.fire(listeners, event))
         self._end_transactions(runner)
 
     def listeners_and_event(
@@ -109,26 +113,26 @@ class WorkerEvents:
         )
 
     def _end_transactions(self, runner: Runner) -> None:
-        """Rolls back the transactions that listeners leave open between jobs.
-
-        `last` says that no later code will commit them. `runner.awaited` says that async code has
-        run since it was reset, so Django's thread for async code must be checked too.
-        """
-        for rollback in self._transactions.rollbacks(
-            last=True, failed=False, awaited=runner.awaited
-        ):
-            if connection := handle_rollback_result(
-                self._core, rollback, *runner.call(rollback.run)
-            ):
-                log_open_transaction(connection)
+        """Rolls back the transactions that listeners leave open between jobs."""
+        rollbacks = self._transactions.rollbacks(
+            last=True,  # no later code will commit them
+            failed=False,
+            awaited=runner.awaited,  # an async listener may have used Django in another thread
+        )
+        for rollback in rollbacks:
+            ok, result = runner.call(rollback.run)
+            # This returns a name only if the listener had begun the transaction explicitly.
+            connection_name = handle_rollback_result(self._core, rollback, ok, result)
+            if connection_name:
+                log_open_transaction(connection_name)
         runner.awaited = False
 
 
 def log_killed_attempt(event: Event) -> None:
     """Logs an attempt whose process died or was killed before it could log an exception.
 
-    This listens to job.crashed and job.timed_out. A timeout with an exception class was raised in
-    the handler, and so has been logged there.
+    This listens to job.crashed and job.timed_out. A timeout that ended the handler with an
+    exception has been logged already. Its event has the name of that exception under "class".
     """
     already_logged = event.name == "job.timed_out" and event.data.get("class")
     if event.job is not None and not already_logged:

@@ -94,7 +94,8 @@ class PayloadError(QueueError):
     """A payload cannot be encoded or decoded. `path` locates the offending value."""
 
     path: str = ""
-    _argument_mismatch: bool = False  # the payload does not match the task's signature
+    # The payload cannot be decoded into the task's arguments, so the job fails without retries.
+    _argument_mismatch: bool = False
 
 
 class NotFound(QueueError):
@@ -245,10 +246,10 @@ class UndoFailed(QueueError, NotRetryable):
     error_class: str = ""
 
 
-# ---- the exceptions of the extension module --------------------------------------------------
+# ---- creating exceptions for the C extension -------------------------------------------------
 
 _STORE_CODES = "connect", "io", "timeout", "busy", "protocol", "interrupted", "configuration"
-# By error_code: the class, and the attribute that receives the error's subject.
+# By error_code: the class, and its attribute for the job id, queue or payload path concerned.
 _CLASSES: dict[str, tuple[type[QueueError], str | None]] = {
     **dict.fromkeys(_STORE_CODES, (StoreError, None)),
     "outcome_unknown": (OutcomeUnknown, "id"),

@@ -116,6 +116,7 @@ def _producer_span(tracer: Tracer) -> Iterator[Span]:
 
 
 def _trace_context(module: object) -> dict[str, str]:
+    """Returns the current trace's headers. Every entry of PROPAGATORS is passed its module."""
     carrier: dict[str, str] = {}
     _PROPAGATOR.inject(carrier)
     return carrier

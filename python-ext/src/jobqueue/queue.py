@@ -64,6 +64,7 @@ def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
                 )
             chunk.append(job)
             if len(chunk) >= _core.PUSH_CHUNK:
+                # Empty `chunk` first, or `finally` would yield it again if the caller stops here.
                 full, chunk = chunk, []
                 yield full
     finally:
@@ -89,18 +90,19 @@ def _release(job: _core.Job | None) -> None:
 
 
 def _async_variant(
-    method: Callable[Concatenate[Any, P], R], undo: Callable[[R], None] | None = None
+    method: Callable[Concatenate[Any, P], R], on_cancel: Callable[[R], None] | None = None
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, R]]:
     """Creates a coroutine method with the same signature that calls `method` in a thread.
 
-    `undo` receives the result if the caller was cancelled during the call.
+    `on_cancel` receives the result if the caller was cancelled during the call. For example,
+    areserve() releases the job that nobody will run.
     """
     name = method.__name__
 
     @functools.wraps(method)
     async def variant(self: Queue, /, *args: P.args, **kwargs: P.kwargs) -> R:
         call = functools.partial(getattr(self, name), *args, **kwargs)
-        return await self._thread("calls").call(call, undo)
+        return await self._thread("calls").call(call, on_cancel)
 
     variant.__name__, variant.__qualname__ = f"a{name}", f"Queue.a{name}"
     variant.__doc__ = f"{name}() for asyncio. The call, and any listener, runs in a thread."
@@ -123,6 +125,8 @@ class Queue(AdminMethods):
     store unavailable, those waiting behind them raise StoreError without being sent.
     """
 
+    # The constructor is in C, so _listeners, _waiter and _threads are created on first use. The
+    # last two use vars(self).setdefault(), so that concurrent threads get the same object.
     _listeners: list[Listener]
 
     def close(self) -> None:
@@ -447,7 +451,7 @@ class Queue(AdminMethods):
         await self._thread("calls").call(self.close, uses_store=False)
 
     apush = _async_variant(_core.Queue.push)
-    areserve = _async_variant(reserve, undo=_release)
+    areserve = _async_variant(reserve, on_cancel=_release)
     astats = _async_variant(AdminMethods.stats)
     aset_capacity = _async_variant(AdminMethods.set_capacity)
     alimit = _async_variant(AdminMethods.limit)

@@ -115,20 +115,21 @@ def find_tasks(sources: Iterable[Any]) -> list[Task[..., Any]]:
 
     A task that several modules import, or that using() has copied, is taken from them only once.
     """
-    tasks: list[Task[..., Any]] = []
+    given_directly: list[Task[..., Any]] = []
     in_modules: dict[tuple[str, int, int], Task[..., Any]] = {}
     for source in sources:
         if isinstance(source, Task):
-            tasks.append(source)
+            given_directly.append(source)
         elif isinstance(source, ModuleType):
             for value in list(vars(source).values()):
                 if issubclass(type(value), Task):  # isinstance() would evaluate lazy objects
-                    in_modules.setdefault((value.name, value.version, id(value.function)), value)
+                    identity = value.name, value.version, id(value.function)  # same for copies
+                    in_modules.setdefault(identity, value)
         else:
             raise TypeError(
                 "register(): expected a @task or a module; use handle() for a plain function"
             )
-    return tasks + [task for task in in_modules.values() if task not in tasks]
+    return given_directly + [task for task in in_modules.values() if task not in given_directly]
 
 
 def split_options(
@@ -143,7 +144,8 @@ def split_options(
         reject_generator(failed, f'the failure hook of "{name}"')
     if "maps" in options:
         raise ValueError('unknown option "maps": it applies only to PHP handlers')
-    concurrent = type(options.get("async_concurrency")) is int and options["async_concurrency"] != 1
+    concurrency = options.get("async_concurrency")  # the C library reports an invalid value
+    concurrent = type(concurrency) is int and concurrency != 1
     if concurrent and not is_async(function):
         raise ValueError(f'async_concurrency: the handler of "{name}" must be an async function')
     return failed, concurrent, options
@@ -322,8 +324,8 @@ class Task(Generic[P, R]):
         if not isinstance(payload, dict):
             raise _mismatch(f'the task "{self.name}" requires a map of argument names to values')
         names = payload.keys()
-        for name in self._required - names:
-            raise _mismatch(f'the task "{self.name}" requires this argument', name)
+        if missing := self._required - names:
+            raise _mismatch(f'the task "{self.name}" requires this argument', next(iter(missing)))
         if not names <= self._names:
             if not all(isinstance(name, str) for name in names):
                 raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
@@ -409,10 +411,12 @@ def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
     or Decimal; register_type() adds other types. Pushing a value of another type raises
     PayloadError, and pushing a value for an unsupported annotation raises TypeError.
     """
-    given: Any = name  # the function itself if @task has no parentheses
+    name_or_function: Any = name  # the function if @task has no parentheses
 
     def decorate(function: Any) -> Any:
-        is_unnamed = given is None or given is function
-        return Task(function, _default_name(function) if is_unnamed else given, dict(options))
+        is_unnamed = name_or_function is None or name_or_function is function
+        job_name = _default_name(function) if is_unnamed else name_or_function
+        return Task(function, job_name, dict(options))
 
-    return typing.cast(_Decorator, decorate(given) if callable(given) else decorate)
+    result = decorate(name_or_function) if callable(name_or_function) else decorate
+    return typing.cast(_Decorator, result)

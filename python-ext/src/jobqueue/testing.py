@@ -67,8 +67,8 @@ class JobTester:
         self._push_log: list[tuple[JobInfo, int]] = []
         # The failures of the job that has just run.
         self._errors: list[BaseException] = []
-        # Its length is the number of pushes and runs in progress. Unlike an integer, a list can be
-        # changed atomically from any thread.
+        # One item for each push or run in progress, so that under run_immediately() only the
+        # outermost call runs jobs. Unlike an integer, a list changes atomically in any thread.
         self._active_calls: list[None] = []
         self._at_exit = ExitStack()
 
@@ -77,7 +77,8 @@ class JobTester:
         self._transactions = MemoryTransactions(self.queue, self._at_exit)
         self._previous_default = tasks._default
         tasks.set_default(self.queue)
-        self._listener = self.queue.on("job.pushed", self._record_push)._listeners[-1]
+        self.queue.on("job.pushed", self._record_push)
+        self._listener = self.queue._listeners[-1]  # as on() has wrapped it; __exit__() removes it
         self.worker._on_attempt_end = self._inspect_attempt
         # A resolver looks up handlers for unregistered names. Even one that finds nothing makes the
         # worker attempt such a job, so that _inspect_attempt() can report the missing handler.
@@ -208,6 +209,7 @@ class JobTester:
         return count
 
     def _queues(self) -> list[str]:
+        """Returns the names of all queues, after storing the pushes that waited for a commit."""
         self.queue._store_committed()
         return self.queue.queues()
 
@@ -228,6 +230,7 @@ class JobTester:
         self._record_unannounced_push(attempt)
 
         error = self._failure_of(attempt)
+        # A cancelled job that has reversed its steps has done what was asked, so it is no failure.
         is_cancelled = isinstance(error, JobUndone) and error.reason == "cancelled"
         if error is not None and not is_cancelled:
             self._errors.append(error)
@@ -292,12 +295,14 @@ class JobTester:
             result = push(*args, **options)
             # What the jobs push is not part of this push's transaction.
             current_label.set(_NO_TRANSACTION)
-            if len(self._active_calls) == 1 and is_loop_running():
+            if len(self._active_calls) > 1:
+                return result
+            if is_loop_running():
                 # This call blocks its thread's event loop, so async handlers need another thread.
                 context = contextvars.copy_context()
                 with ThreadPoolExecutor(1, "jobqueue-test") as thread:
                     thread.submit(lambda: context.run(self._run, True)).result()
-            elif len(self._active_calls) == 1:
+            else:
                 self._run(raise_errors=True)
         return result
 

@@ -7,6 +7,11 @@ children are spawned instead: each executes the program anew.
 
 `self._core` is the C library's worker, which does the supervising and reserves the jobs. Attempt
 (_attempt.py) runs each job. A dead job is one that has failed permanently.
+
+The calls that lead to the job loop:
+
+    run() -> _run() -> _run_worker(), once per pool -> _run_child() or _run_inline() -> _loop()
+    run_next() -> _run_one() -> _run_inline() -> _loop()
 """
 from __future__ import annotations
 
@@ -86,22 +91,29 @@ class Worker:
             library_options["recycle_memory"] = 0
         self._core = _core.Worker(queue, library_options)
         self.queue = queue
-        self._runner = Runner(self._core)
-        self._transactions = Transactions()
-        self._job_log = _job_log.JobLog()
-        self._job_log.add_loggers(job_loggers)
-        self._handlers: list[_Handler] = []
-        self._pools: Pools = {}
-        self._pool_options: dict[str, Any] = {}  # of the pool that this process runs
+
+        # What the application registers before run().
+        self._handlers: list[_Handler] = []  # the C library refers to them by index
+        self._resolver: Callable[[str], Any] | None = None
         self._middleware: list[Handler] = []
         self._listeners: dict[str, list[Listener]] = {}
-        self._has_outcome_listener = False
-        self._resolver: Callable[[str], Any] | None = None
+        self._has_outcome_listener = False  # for the end of an attempt, such as job.processed
+        self._pools: Pools = {}
+        self._on_attempt_end: Callable[[Attempt], None] | None = None  # only for JobTester
+
+        # The helpers of the process that runs jobs.
+        self._runner = Runner(self._core)  # calls the application's functions, async or not
+        self._transactions = Transactions()  # rolls back what a job leaves open
+        self._job_log = _job_log.JobLog()
+        self._job_log.add_loggers(job_loggers)
         self._events = WorkerEvents(self._core, queue, self._listeners, self._transactions)
-        self._process_state = ProcessState(self._core)
-        self._stop_was_called = False  # tells stop() in this process from a Unix signal
+        self._process_state = ProcessState(self._core)  # working directory and signal handlers
+
+        # Set while the worker runs.
         self._is_child = False
-        self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
+        self._pool_options: dict[str, Any] = {}  # of the pool that this process runs
+        self._stop_was_called = False  # distinguishes stop() in this process from a Unix signal
+
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
         self.register(*tasks)
@@ -280,6 +292,7 @@ class Worker:
         resolver or an async callback raises RuntimeError there, before it reserves a job.
         """
         in_loop = is_loop_running()
+        # Awaiting a callback takes the worker's own event loop, which cannot run inside another.
         needs_second_loop = in_loop and self._may_await()
         with running_worker(allow_loop=not needs_second_loop):
             self._runner.blocks_caller_loop = in_loop
@@ -414,7 +427,8 @@ class Worker:
         _streams.flush_output()
         try:
             # begin_exit() is repeated, because an exception may have skipped _shut_down_child().
-            _process.exit_child(self._core.finish, interrupted=self._core.begin_exit())
+            was_interrupted = self._core.begin_exit()
+            _process.exit_child(self._core.finish, interrupted=was_interrupted)
         finally:
             os._exit(1)  # reached only if exit_child() failed to end the process
 
@@ -455,7 +469,8 @@ class Worker:
             step = self._core.next()
             if step[0] == _core.STEP_JOB:
                 jobs += 1
-                attempt = Attempt(self, step[1], step[2], step[3])  # _make_attempt(), inlined
+                # This is _make_attempt(), inlined because it runs for every job.
+                attempt = Attempt(self, step[1], step[2], step[3])
             elif step[0] == _core.STEP_HOOK:
                 attempt = self._make_attempt(*step)
             elif step[0] == _core.STEP_STOP:

@@ -53,11 +53,11 @@ def _running_task_headers() -> Mapping[str, Any]:
 class Call:
     """A call before it is serialized. `task` is None if this process does not know the task."""
 
-    # argsrepr and kwargsrepr, before the application's receivers of before_task_publish run.
-    reprs: tuple[Any, Any] | None = None
-    # The third part of the message's body: callbacks, errbacks, chain and chord.
+    # Set in step 2: the third part of the message's body (callbacks, errbacks, chain and chord).
     canvas: Mapping[str, Any] = MappingProxyType({})
-    # The id and hashed arguments of the parent, the running task that makes this call. If
+    # Set in step 2: argsrepr and kwargsrepr, before the application's receivers can change them.
+    reprs: tuple[Any, Any] | None = None
+    # Set in step 3: the id and hashed arguments of the running task that makes this call. If
     # export(user=7) calls upload(file), erasing the jobs of user 7 can thus find the upload too.
     origin: str | None = None
 
@@ -116,6 +116,7 @@ class Call:
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
             values = dict(zip(names, self.args, strict=False), **self.kwargs)
+            # An omitted argument appears in a tag as its parameter's default, unconverted.
             options = _tag_templates(self.task).for_call(
                 values, encode_default=lambda name, default: default, overrides={}
             )
@@ -152,18 +153,21 @@ def hide_if_requested(options: dict[str, Any]) -> None:
     They are therefore copied from the running task.
     """
     parent = _running_task_headers()
-    headers = options.get("headers") or {}
     continues_hidden_task = HIDDEN in parent and options.get("task_id") == parent["id"]
-    for key in REPRS:
-        if continues_hidden_task:
+    if continues_hidden_task:
+        for key in REPRS:
             options.setdefault(key, parent.get(key) or "")
+
+    headers = options.get("headers") or {}
+    for key in REPRS:
         if options.get(key) is not None or key in headers:
             options["headers"] = {**headers, HIDDEN: True}
 
 
 def _fill_in_current_call(body: Any, headers: dict[str, Any], **details: Any) -> None:
     """Copies the arguments and the canvas from the message before Celery serializes it."""
-    if (call := current_call.get()) and "task" in headers:
+    call = current_call.get()
+    if call and "task" in headers:  # the unsupported task_protocol 1 lacks this header
         call.args, call.kwargs, call.canvas = body
         call.reprs = headers.get("argsrepr"), headers.get("kwargsrepr")
 

@@ -52,8 +52,9 @@ def _unfinished_chords_message(app: Any, ids: set[str]) -> str | None:
     """
     if not str(app.conf.result_backend).startswith(("redis", "sentinel")):
         return None
-    # _inheritance.py keeps a record in the backend under a chord's id until the chord has finished.
-    unfinished = [id for id in ids if id.startswith(CHORD_PREFIX) and app.AsyncResult(id).info]
+    chord_ids = [id for id in ids if id.startswith(CHORD_PREFIX)]
+    # Until a chord has finished, _inheritance.py keeps a record as the result (`info`) of its id.
+    unfinished = [id for id in chord_ids if app.AsyncResult(id).info]
     if not unfinished:
         return None
     has_results = any(app.AsyncResult(id).ready() for id in ids)
@@ -76,12 +77,12 @@ def _unattributable_results_message(app: Any) -> str | None:
     if _seconds(app.conf.get("jobqueue_worker", {}).get("keep_done")) >= expiry:
         return None
 
-    which = _describe_tasks_without_summary(app, expiry)
-    if which is None:
+    affected_tasks = _describe_tasks_without_summary(app, expiry)
+    if affected_tasks is None:
         return None
     return (
-        f"the results of tasks {which} cannot be attributed to a person, and stay in Celery's "
-        "result backend until result_expires; to erase them in future, set "
+        f"the results of {affected_tasks} cannot be attributed to a person, and stay in "
+        "Celery's result backend until result_expires; to erase them in future, set "
         'jobqueue_worker["keep_done"] to result_expires, or set task_ignore_result'
     )
 
@@ -89,15 +90,15 @@ def _unattributable_results_message(app: Any) -> str | None:
 def _describe_tasks_without_summary(app: Any, seconds: float) -> str | None:
     """Says which tasks of the last `seconds` may have no usable summary, or returns None."""
     if seconds > _SUMMARY_SECONDS:
-        return "that completed over a week ago"
+        return "tasks that completed over a week ago"
     # MAPS names the tasks behind chunks(), map() and starmap(). Each makes many calls in one job,
     # and its summary lacks the arguments of these calls.
     if any(app.queue.jobs(state="done", name=name, newer_than=seconds, limit=1) for name in MAPS):
-        return "in completed chunks and maps"
+        return "tasks in completed chunks and maps"
     # Look for a queue that has dropped summaries of this period to stay within its size limit.
     queue = app.queue._administer("find_short_history", seconds)
     if queue:
-        return f'that exceeded the history_size of queue "{queue}"'
+        return f'tasks that exceeded the history_size of queue "{queue}"'
     return None
 
 
@@ -116,7 +117,10 @@ class Eraser:
         return tuple(embedded_jobs(self._app, job))
 
     def erase(self, job_ids: list[str]) -> str | None:
-        """Deletes the results of the erased jobs. Returns a message if some may remain, or None."""
+        """Deletes the results of the erased jobs. Returns a message if some may remain, or None.
+
+        `job_ids` also has "chord:GROUP_ID" for each chord that these jobs belong to.
+        """
         if not _has_backend(self._app):
             return None
         # The job of the task ID has the id "ID" or, for a retry, possibly "ID:retry".

@@ -112,6 +112,7 @@ class TaskHandler:
 
     def _execute(self, job: Job, request: Any) -> None:
         """Runs the task, calls the Request's hooks as Celery does, and sets the job's outcome."""
+        # Celery calls this when the task raises Reject.
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
@@ -126,7 +127,8 @@ class TaskHandler:
 
         # Despite its name, Celery's pool also calls on_success() for a task that has raised.
         has_failed = 1 if failure else 0
-        request.on_success((has_failed, result if failure else result_text, runtime))
+        error_or_text = result if failure else result_text
+        request.on_success((has_failed, error_or_text, runtime))
         if failure or run.retry_at is not None:
             self._set_outcome(run, request, failure)
 
@@ -146,6 +148,11 @@ class TaskHandler:
     def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
         """Retries or fails the job of a task that has raised an exception or called retry().
 
+            retry() in the same queue   the job is released; only this case sets run.retry_at
+            retry() in another queue    the job completes, because the retry is a new job
+            Ignore                      the job completes
+            any other exception         the job fails for good
+
         `failure` is the tracer's TraceInfo, whose `retval` is the exception. It is None if the task
         returned after retry(throw=False).
         """
@@ -161,21 +168,19 @@ class TaskHandler:
 
         raised = failure.retval
         is_retry = failure.state == states.RETRY
-        cause = raised.exc if is_retry else raised
+        cause = raised.exc if is_retry else raised  # the argument of retry(exc=...)
         is_retry_after_error = is_retry and isinstance(cause, BaseException)
         if isinstance(cause, SoftTimeLimitExceeded):
             job._mark_timed_out()
         if is_retry_after_error:
             log.warning("Task %s[%s]: %s", request.name, request.id, str(raised))
 
-        # retry_at is set only for a retry in the same queue, which reuses this job.
         if run.retry_at is not None:
             run.retry_if_requested(raised)
         elif not is_retry:
             job.fail(cause, undo=False)
         elif is_retry_after_error:
-            # The retry is a new job in another queue. This one ends, but metrics count its error.
-            record_error(job, cause)
+            record_error(job, cause)  # the job completes, but metrics count its error
 
     def _build_request(self, job: Job | JobInfo) -> Any:
         try:
@@ -195,10 +200,11 @@ class TaskHandler:
         Returns the result, the TraceInfo of a failure, the run time and the result as text.
         """
         core = self.worker._core
-        _, requested_seconds = request.time_limits  # the hard and the soft limit
-        seconds = requested_seconds or self.task.soft_time_limit or self.worker.soft_time_limit
+        _hard, soft = request.time_limits
+        seconds = soft or self.task.soft_time_limit or self.worker.soft_time_limit
+        # Celery's solo pool has no time limits. They do apply if --processes has added children.
         if self.worker.pool_cls == "solo" and not self.worker._is_child:
-            seconds = None  # Celery's solo pool has no time limits
+            seconds = None
             core.remove_timeout()
         soft_limit = _soft_limit(request, seconds) if seconds else nullcontext()
 

@@ -4,11 +4,11 @@
 
 If export(user=7) publishes upload(file), then erasing the data of user 7 must also find `upload`.
 Its job therefore gets the parent's tags and an origin: the parent's id followed by hashes of the
-parent's arguments, separated by spaces.
+parent's arguments, as in "PARENT_ID HASH HASH".
 
 The body of a chord is published by whichever member ends last, so it inherits only what all members
 have in common. Only their producer sees all of them. It keeps the common tags and hashes in a
-record in the result backend, under the chord's id, which is deleted once the body is published.
+record in the result backend, under the id "chord:GROUP_ID", until the body is published.
 """
 from __future__ import annotations
 
@@ -86,17 +86,22 @@ def _cached_record(chord_id: str) -> dict[str, list[str]]:
 
 def add_chord_member(app: Any, chord_id: str, member: Inheritance) -> None:
     """Reduces the chord's record to what `member` has too. Call it before publishing the member."""
-    _id, *hashes = member.origin.split()
-    common = _cached_record(chord_id)
-    record = {
-        "tags": [tag for tag in common.get("tags", member.tags) if tag in member.tags],
-        "hashes": [each for each in common.get("hashes", hashes) if each in hashes],
-    }
-    stored = common or {"tags": [], "hashes": []}
-    if record != stored:
-        # update_state() writes to the result backend under any id.
+    _job_id, *hashes = member.origin.split()
+    previous = _cached_record(chord_id)
+    if previous:
+        record = {
+            "tags": [tag for tag in previous["tags"] if tag in member.tags],
+            "hashes": [each for each in previous["hashes"] if each in hashes],
+        }
+        must_write = record != previous
+    else:  # the first member
+        record = {"tags": list(member.tags), "hashes": hashes}
+        must_write = bool(member.tags or hashes)  # a missing record is read as an empty one
+
+    if must_write:
+        # Any task would do here, because update_state() writes to the backend under the given id.
         app.tasks[CHORD_UNLOCK].update_state(chord_id, states.PENDING, record)
-    common.update(record)
+    previous.update(record)
 
 
 def read_chord(app: Any, chord_id: str) -> Inheritance:
@@ -118,7 +123,8 @@ class Parent:
 
     @property
     def chord(self) -> Chord | None:
-        return find_chord(self.headers, self._request.args, self.headers)
+        # A Request keeps the message's headers and its canvas in the same dict.
+        return find_chord(self.headers, self._request.args, canvas=self.headers)
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
@@ -154,6 +160,7 @@ current_parent: ContextVar[Parent | None] = ContextVar("current_parent", default
 
 
 def _contains_task(canvas: Any, task_id: str) -> bool:
+    """Searches a signature, and the chains and groups nested in it, for the task's id."""
     if isinstance(canvas, dict):
         return canvas.get("task_id") == task_id or _contains_task(list(canvas.values()), task_id)
     return isinstance(canvas, (list, tuple)) and any(_contains_task(c, task_id) for c in canvas)

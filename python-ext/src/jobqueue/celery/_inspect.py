@@ -46,6 +46,11 @@ def _is_celery_task(job: JobInfo) -> bool:
     return isinstance(job.payload, dict) and "envelope" in job.payload
 
 
+def _concurrency_of(worker: dict[str, Any]) -> int:
+    """A worker with 0 processes has no children, and runs one task at a time itself."""
+    return int(worker["processes"] or 1)
+
+
 class Inspection:
     """Has a method for each of COMMANDS, which returns one node's reply.
 
@@ -86,7 +91,7 @@ class Inspection:
                 "request": self._describe(node, job, safe),
             }
             for queue in self._queues(node)
-            if node == min(each for each in self.nodes if queue in self._queues(each))
+            if node == self._first_node_serving(queue)
             for job in filter(_is_celery_task, self._jobs(queue, "delayed"))
         ]
 
@@ -125,12 +130,12 @@ class Inspection:
     def stats(self, node: str, **_: Any) -> Any:
         """Fields that jobqueue does not measure, such as clock and rusage, have placeholders."""
         app, oldest, size = self.app, self.nodes[node][0], self._concurrency(node)
-        # A worker with 0 processes has no children, and runs tasks itself.
-        pids = [
+        pids: list[int | None] = [
             pid
             for worker in self.nodes[node]
             for pid in (worker["children"] if worker["processes"] else [worker["pid"]])
         ]
+        pids += [None] * (size - len(pids))  # new children are unknown until the next heartbeat
         pool = "prefork" if oldest["processes"] else "solo"
         return {
             "pid": oldest["pid"],
@@ -144,7 +149,7 @@ class Inspection:
             "pool": {
                 "implementation": f"celery.concurrency.{pool}:TaskPool",
                 "max-concurrency": size,
-                "processes": (pids + [None] * size)[:size],  # None until the next heartbeat
+                "processes": pids[:size],
                 "max-tasks-per-child": app.conf.worker_max_tasks_per_child or "N/A",
                 "put-guarded-by-semaphore": False,
                 "timeouts": [app.conf.task_soft_time_limit or 0, app.conf.task_time_limit or 0],
@@ -155,8 +160,11 @@ class Inspection:
     def _queues(self, node: str) -> list[str]:
         return list(dict.fromkeys(name for worker in self.nodes[node] for name in worker["queues"]))
 
+    def _first_node_serving(self, queue: str) -> str:
+        return min(node for node in self.nodes if queue in self._queues(node))
+
     def _concurrency(self, node: str) -> int:
-        return sum(worker["processes"] or 1 for worker in self.nodes[node])
+        return sum(map(_concurrency_of, self.nodes[node]))
 
     def _prefetch_count(self, node: str) -> int:
         return self._concurrency(node) * int(self.app.conf.worker_prefetch_multiplier)
@@ -187,7 +195,7 @@ class Inspection:
         jobs = [job for job in self._held_jobs if job.reserved_by == worker["id"]]
         surely_running = {job.id for job in jobs if job.id in reported or self._is_caller(job)}
         jobs.sort(key=lambda job: (job.id not in surely_running, -job.priority, job.enqueued_at))
-        count = max(worker["processes"], len(surely_running), 1)
+        count = max(_concurrency_of(worker), len(surely_running))
         return _WorkerJobs(running=jobs[:count], prefetched=jobs[count:])
 
     @cached_property

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from ._worker import CeleryWorker
 
 _HEARTBEAT_SECONDS = 2  # Celery's default
+_MAX_SLEEP_SECONDS = 1  # between two calls of run_timers()
 
 
 def _step_requirements(app: Any) -> dict[Any, list[Any]]:
@@ -64,7 +65,8 @@ def find_step_errors(app: Any) -> Iterator[str]:
 class Node:
     """The bootsteps, timers and lifecycle signals of one worker, which Celery calls a node.
 
-    Every process that loads the application creates one. Only the main process starts it.
+    Every process that loads the application creates one. Only the main process uses it: it calls
+    start(), then run_timers() repeatedly or start_timer_thread() once, and finally stop().
     """
 
     def __init__(self, worker: CeleryWorker) -> None:
@@ -92,7 +94,7 @@ class Node:
         for step in self.worker.steps:
             step.start(self.worker)
             self._started_steps.append(step)
-        if signals.worker_ready.receivers:
+        if signals.worker_ready.receivers:  # they may publish tasks, which needs the database
             try:
                 self.worker.queue._ping()
             except QueueError:  # the worker logs the outage
@@ -140,11 +142,16 @@ class Node:
         if self.worker._core.is_replaced():
             self.stop()
         if self._stopped.is_set():
-            return 1
+            return _MAX_SLEEP_SECONDS
         if not self._has_sent_ready and self.worker.ready():
             self._start_heartbeat_and_send_ready()
         self._send_shutting_down_if_signalled()
-        return float(self.hub.fire_timers(min_delay=1, max_delay=1, max_timers=100))
+        seconds = self.hub.fire_timers(
+            min_delay=_MAX_SLEEP_SECONDS,  # despite its name, the result if there is no timer
+            max_delay=_MAX_SLEEP_SECONDS,
+            max_timers=100,
+        )
+        return float(seconds)
 
     def start_timer_thread(self) -> None:
         self._thread = threading.Thread(target=self._run_thread, name="Timer", daemon=True)

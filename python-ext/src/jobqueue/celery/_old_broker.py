@@ -79,13 +79,19 @@ def store_message(app: Any, queue: str, message: Any) -> bool:
     call = _read_call_and_mark_hidden(app, body, headers)
     call.add_headers(headers)
 
-    # An interrupted move may have stored this message already.
-    job = app.queue.find(job_ids(headers["id"])[0])
-    stored = job.payload if job and job.queue == queue and isinstance(job.payload, dict) else {}
     envelope = with_queue(envelope, queue)
-    if (stored.get("body"), stored.get("envelope")) != (body, json.dumps(envelope)):
-        push(app, queue, body, envelope, call, id_was_known=True)
+    if not _is_stored(app, queue, body, envelope):
+        push(app, queue, body, envelope, call, id_was_known=True)  # it may have been revoked
     return True
+
+
+def _is_stored(app: Any, queue: str, body: Any, envelope: dict[str, Any]) -> bool:
+    """Whether an earlier move has stored this message, and was interrupted before removing it."""
+    job = app.queue.find(job_ids(envelope["headers"]["id"])[0])
+    if not job or job.queue != queue or not isinstance(job.payload, dict):
+        return False
+    has_same_body = job.payload.get("body") == body
+    return bool(has_same_body and job.payload.get("envelope") == json.dumps(envelope))
 
 
 class Broker:
@@ -137,15 +143,16 @@ class RedisBroker(Broker):
 
     def queues(self) -> set[str]:
         """Returns the queues that any application has declared."""
+        # kombu keeps each exchange's bindings under the key keyprefix_queue, "_kombu.binding.%s".
         start = self.prefix + self.channel.keyprefix_queue % ""
         keys = self.client.scan_iter(f"{start}*", count=1000)
         exchanges = [key.decode().removeprefix(start) for key in keys]
         return {
-            binding[-1]
+            queue
             for exchange in exchanges
             # These exchanges carry remote control commands and events.
             if not exchange.endswith((".pidbox", "celeryev"))
-            for binding in self.channel.get_table(exchange)
+            for *_, queue in self.channel.get_table(exchange)
         }
 
     def count(self, queue: str) -> int:
@@ -159,6 +166,8 @@ class RedisBroker(Broker):
         """Yields the queue, tag and content of the messages that Celery's workers have taken."""
         for tag, entry in self.client.hscan_iter(self.unacked_key, count=_UNACKED_SAMPLE):
             content, exchange, routing_key = json.loads(entry)
+            # The entry does not name its queue, so the message is routed again. If several queues
+            # match, the first by name gets it.
             table = self.channel.get_table(exchange) if exchange else []
             bound = [binding[-1] for binding in table if binding[0] == routing_key]
             yield min(bound, default=routing_key), tag, content
@@ -231,9 +240,9 @@ class BacklogCheck:
         try:
             counts = self._count()
         except Exception as error:
-            # Only the first error in a row is logged, and the later ones slow the checks down.
-            self._next_time = time.monotonic() + (_REPEAT_SECONDS if self._has_failed else 0)
-            if not self._has_failed:
+            if self._has_failed:
+                self._next_time = time.monotonic() + _REPEAT_SECONDS
+            else:  # only the first error in a row is logged
                 log.warning("cannot check broker_url for tasks of plain Celery: %s", error)
             self._has_failed = True
             return

@@ -34,7 +34,8 @@ from ._revocation import is_revoked, job_ids
 from ._settings import job_priority
 
 FRAMEWORK = "celery"  # tells Queue.forget() that a job needs the hooks in _erasure.py
-MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
+# Celery's built-in tasks that call another task for each item of a list.
+MAPS = "celery.chunks", "celery.map", "celery.starmap"
 
 
 def push(
@@ -46,7 +47,11 @@ def push(
     id_was_known: bool = False,
     rate_limited: bool = False,
 ) -> None:
-    """Stores a task message. As in Celery, it runs even if another message has its task id."""
+    """Stores a task message. As in Celery, it runs even if another message has its task id.
+
+    `id_was_known` means that the task had its id before this call, as in a chain, so it may already
+    have been revoked. `rate_limited` means that the task has a rate_limit.
+    """
     headers = envelope["headers"]
     name = headers["task"]
     envelope = with_queue(envelope, queue)
@@ -55,9 +60,10 @@ def push(
 
     run = current_run.get()  # the task that is running, if any
     if run and run.is_retry(headers):
-        # A retry reuses the running job. Another queue, or a second retry(), needs a new job.
-        is_first_retry_call = run.retry_at is None
-        if queue == run.job.queue and is_first_retry_call:
+        # A retry reuses the running job. It needs a new job if it goes to another queue, or if
+        # this run has called retry() before, which is possible with throw=False.
+        is_job_reused = run.retry_at is not None
+        if queue == run.job.queue and not is_job_reused:
             _retry_running_job(run, payload, options)
             return
         options["context"] = {"retry_of": run.job.id}

@@ -5,6 +5,8 @@
 Celery retries a task by publishing a new message while the task is still running. Storing that as a
 new job would split the task's history. The transport therefore gives it to TaskRun.revise(). When
 the task has ended, retry_if_requested() returns the job to its queue with the new message.
+
+A job's `_outcome` is None until it is completed, failed or released (returned to its queue).
 """
 from __future__ import annotations
 
@@ -53,6 +55,7 @@ class TaskRun:
     def revise(self, payload: dict[str, Any], options: dict[str, Any]) -> None:
         """Sets the payload and push options of the job's next attempt."""
         # This count lets _message.Message tell the retry's first delivery from a redelivery.
+        # Runs that returned the job to its queue without an error are not counted in `attempt`.
         payload = {**payload, "earlier_runs": self.job.attempt + self.job.releases}
         self.job._revise((self.job.name, payload, options))
         self.retry_at = options["at"].timestamp() if "at" in options else 0
@@ -83,8 +86,8 @@ class ConsumedJobs:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._waiting: dict[str, TaskRun] = {}  # received but not started, by task id
-        # Has an entry for each running job, which says whether its message is acknowledged.
-        self._running: dict[Job, bool] = {}
+        self._running: set[Job] = set()
+        self._acknowledged: set[Job] = set()  # the running jobs to complete when their task ends
 
     def add(self, job: Job, headers: dict[str, Any]) -> None:
         # Connecting at import would slow down each task of jobqueue's own worker.
@@ -98,8 +101,8 @@ class ConsumedJobs:
         with self._lock:
             self._remove_from_waiting(job)
             if job in self._running:
-                self._running[job] = True
-            elif job._outcome is None:  # not yet completed, failed or returned to its queue
+                self._acknowledged.add(job)
+            elif job._outcome is None:
                 job.done()
 
     def reject(self, job: Job, requeue: bool) -> None:
@@ -107,8 +110,9 @@ class ConsumedJobs:
             self._remove_from_waiting(job)
             if job._outcome is None:
                 if requeue:
-                    return job.release()
-                return job.fail("a consumer rejected the message", undo=False)
+                    job.release()
+                else:
+                    job.fail("a consumer rejected the message", undo=False)
 
     def _remove_from_waiting(self, job: Job) -> None:
         self._waiting = {id: run for id, run in self._waiting.items() if run.job is not job}
@@ -116,7 +120,7 @@ class ConsumedJobs:
     def _on_prerun(self, task_id: str, **details: Any) -> None:
         with self._lock:
             if run := self._waiting.pop(task_id, None):
-                self._running[run.job] = False
+                self._running.add(run.job)
                 current_run.set(run)
 
     def _on_postrun(self, task_id: str, retval: Any, **details: Any) -> None:
@@ -125,7 +129,9 @@ class ConsumedJobs:
             if run and run.job in self._running and run.headers["id"] == task_id:
                 current_run.set(None)
                 run.retry_if_requested(retval)
-                is_acknowledged = self._running.pop(run.job)
+                is_acknowledged = run.job in self._acknowledged
+                self._running.remove(run.job)
+                self._acknowledged.discard(run.job)
                 if is_acknowledged and run.job._outcome is None:
                     run.job.done()
 

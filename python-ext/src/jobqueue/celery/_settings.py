@@ -33,6 +33,7 @@ _MAX_PRIORITY = 9
 # Celery does not limit the size of a message, so allow 64 MiB. It does not keep failed tasks in its
 # broker, so delete them after 14 days.
 _STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 14 * 86400}
+# Settings such as broker_user override parts of broker_url, so the URL alone would be wrong.
 _BROKER_SETTINGS = "user", "password", "port", "vhost", "transport"
 _UNSENT_SIGNALS = "task_rejected", "task_unknown", "worker_before_create_process"
 
@@ -61,17 +62,18 @@ def open_store(app: Any) -> Queue:
 
 def _dsn(conf: Any) -> str:
     """Returns the configured DSN, or derives one from the broker's settings. Raises ValueError."""
-    url = conf.broker_write_url
-    if str(url).startswith("memory:"):  # the settings of a test never reach the real store
+    if str(conf.broker_write_url).startswith("memory:"):  # a test must never reach the real store
         return "memory:"
     if dsn := conf.get("jobqueue_dsn") or os.environ.get("JOBQUEUE_DSN"):
         return str(dsn)
-    urls = broker_urls(url)
+
+    urls = broker_urls(conf.broker_write_url)
     is_sentinel = bool(urls) and all(each.startswith("sentinel:") for each in urls)
     if len(urls) != 1 and not is_sentinel:
         raise ValueError("broker_url is not set to one URL")
     if others := [f"broker_{name}" for name in _BROKER_SETTINGS if conf.get(f"broker_{name}")]:
         raise ValueError(f"broker_url does not include {', '.join(others)}")
+
     transport = conf.broker_transport_options
     url, options = _sentinel_dsn(urls, transport) if is_sentinel else (urls[0], {})
     if is_redis(url):
@@ -79,7 +81,8 @@ def _dsn(conf: Any) -> str:
         if prefix := transport.get("global_keyprefix"):
             options["prefix"] = f"{prefix}jobqueue"
     query = urlencode({key: value for key, value in options.items() if value}, quote_via=quote)
-    return f"{url}{'&' if '?' in url else '?'}{query}" if query else str(url)
+    separator = "&" if "?" in url else "?"
+    return f"{url}{separator}{query}" if query else str(url)
 
 
 def broker_urls(setting: Any) -> list[str]:
@@ -92,15 +95,19 @@ def is_redis(broker_url: Any) -> bool:
 
 
 def _sentinel_dsn(urls: list[str], transport: Any) -> tuple[str, dict[str, Any]]:
-    """Returns a DSN and its options. As in kombu, the first URL has the login and database."""
+    """Returns a DSN and its options. As in kombu, the first URL has the login and database.
+
+    "sentinel://:pw@a/1" and "sentinel://b" become "redis-sentinel://:pw@a,b/MASTER_NAME/1".
+    """
     if not transport.get("master_name"):
         raise ValueError("a sentinel:// broker needs master_name in broker_transport_options")
     first = urlsplit(urls[0])
-    login = "".join(first.netloc.rpartition("@")[:2])
+    login, at_sign, _host = first.netloc.rpartition("@")
     hosts = ",".join(urlsplit(url).netloc.rpartition("@")[2] for url in urls)
     path = f"/{quote(transport['master_name'], safe='')}/{first.path.strip('/') or 0}"
     sentinel = transport.get("sentinel_kwargs") or {}
-    return first._replace(scheme="redis-sentinel", netloc=login + hosts, path=path).geturl(), {
+    dsn = first._replace(scheme="redis-sentinel", netloc=login + at_sign + hosts, path=path)
+    return dsn.geturl(), {
         "sentinel_user": sentinel.get("username"),
         "sentinel_password": sentinel.get("password"),
     }
@@ -109,7 +116,8 @@ def _sentinel_dsn(urls: list[str], transport: Any) -> tuple[str, dict[str, Any]]
 def _tls_options(use_ssl: Any) -> dict[str, Any]:
     """Converts broker_use_ssl to options of a Redis DSN, which accepts the same keys."""
     options = dict(use_ssl) if isinstance(use_ssl, dict) else {}
-    if not isinstance(mode := options.get("ssl_cert_reqs", ""), str):
+    mode = options.get("ssl_cert_reqs", "")
+    if not isinstance(mode, str):  # a constant such as ssl.CERT_REQUIRED, or None
         options["ssl_cert_reqs"] = ssl.VerifyMode(mode or 0).name
     return {**options, "tls": "true"} if use_ssl else {}
 
@@ -140,15 +148,21 @@ def job_priority(app: Any, queue_name: str, priority: Any) -> int:
     """
     given = max(int(priority or 0), 0)
     scheme = str(app.conf.broker_url).partition(":")[0]
-    if "redis" not in scheme and "sentinel" not in scheme:  # broker_url may be a list
-        queue = app.amqp.queues.get(queue_name)
-        maximum = queue and (
-            queue.max_priority or (queue.queue_arguments or {}).get("x-max-priority")
-        )
-        if maximum or "amqp" in scheme:
-            scaled = math.ceil(given * _MAX_PRIORITY / int(maximum or _MAX_PRIORITY))
-            return min(scaled, _MAX_PRIORITY)
+    # This searches for substrings, because a list of URLs gives a scheme such as "['redis".
+    is_redis_broker = "redis" in scheme or "sentinel" in scheme
+    maximum = None if is_redis_broker else _declared_max_priority(app, queue_name)
+    if maximum:
+        return min(math.ceil(given * _MAX_PRIORITY / int(maximum)), _MAX_PRIORITY)
+    if "amqp" in scheme:
+        return min(given, _MAX_PRIORITY)
     return max(_MAX_PRIORITY - given, 0)
+
+
+def _declared_max_priority(app: Any, queue_name: str) -> Any:
+    queue = app.amqp.queues.get(queue_name)
+    if not queue:
+        return None
+    return queue.max_priority or (queue.queue_arguments or {}).get("x-max-priority")
 
 
 def starts_per_second(task: Any) -> float:
@@ -197,13 +211,18 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
         options["weights"] = [1] * queue_count
 
     # Celery sends these signals once, but a child that loads the application itself would repeat
-    # them. preload=True prevents that by always forking children from the loaded main process. This
-    # is limited to Linux: forking is unsafe on macOS, and would affect every project with Django or
-    # Sentry, which always add receivers.
+    # them. preload=True prevents that by always forking children from the loaded main process.
+    # Django and Sentry always add receivers, so this applies to most projects. It is therefore
+    # limited to Linux, because forking is unsafe on macOS.
     startup_signals = signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup
     if sys.platform == "linux" and any(signal.receivers for signal in startup_signals):
         options["preload"] = True
     return {**options, **app.conf.get("jobqueue_worker", {})}
+
+
+def _has_same_store(app: Any, other: Any) -> bool:
+    uses_jobqueue = hasattr(other, "queue")
+    return bool(uses_jobqueue and other.queue.dsn == app.queue.dsn)
 
 
 def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
@@ -229,7 +248,7 @@ def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
             yield f'task "{name}": a custom Strategy, as in celery-batches, is not supported'
     for other in instances(celery.Celery):
         is_same_broker = app.conf.broker_url and other.conf.broker_url == app.conf.broker_url
-        if is_same_broker and not (hasattr(other, "queue") and other.queue.dsn == app.queue.dsn):
+        if is_same_broker and not _has_same_store(app, other):
             yield (
                 f'the Celery application "{other.main}" would publish where no worker reads; '
                 "create it with jobqueue.celery.Celery too, and with the same store"

@@ -28,15 +28,19 @@ from ._retry import consumed_jobs
 from ._settings import EVENTS as NO_EVENTS_WARNING
 from ._settings import RPC as NO_RPC_ERROR
 
-# Carries id_was_known and rate_limited from send_task() to push(). As Celery options, they would
-# also reach the application's routers and signal receivers.
+# Carries two keyword arguments of push(), id_was_known and rate_limited, from send_task(). As
+# Celery options, they would also reach the application's routers and signal receivers.
 push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
 _OUTAGE_SECONDS = 300  # how long a task waits for the store; longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
 
 class Channel(virtual.Channel):
-    """Publishes tasks. It also consumes them, for the worker of celery.contrib.testing."""
+    """Publishes tasks. It also consumes them, for the worker of celery.contrib.testing.
+
+    The delivery tag of a consumed message is its Job, so kombu passes that to basic_ack() and
+    basic_reject(). The job is reserved for _LEASE_SECONDS, and is then delivered again.
+    """
 
     Message = Message
     do_restore = False  # a job returns to its queue when its lease expires
@@ -65,14 +69,14 @@ class Channel(virtual.Channel):
             "properties": message["properties"],
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
+        # A chord's body inherits the tags that its members share. A member may itself be a chain.
         if call.canvas.get("chord") or call.canvas.get("chain"):
             note_chord_member(self.app, call, envelope)
 
         queues = self._bound_queues(exchange, routing_key) if exchange else [routing_key]
         for queue in queues:
-            _retry_during_outage(
-                self.app, push, self.app, queue, message["body"], envelope, call, **flags
-            )
+            push_args = self.app, queue, message["body"], envelope, call
+            _retry_during_outage(self.app, push, *push_args, **flags)
 
     def _drop_event_or_raise(self, exchange: str, routing_key: str) -> None:
         """Handles a message that is not a task. Monitoring events are dropped, with one warning."""
@@ -104,6 +108,7 @@ class Channel(virtual.Channel):
         )
 
     def count_waiting(self, queue: str) -> int:
+        """Counts the jobs that are due, including those that a limit blocks."""
         stats = _retry_during_outage(self.app, self.app.queue.stats, queue, minutes=0)
         return int(stats.ready + stats.blocked)
 
@@ -122,6 +127,7 @@ class Channel(virtual.Channel):
         *args: Any,
         **options: Any,
     ) -> None:
+        # Only the jobs are deleted, so with if_empty there is never anything to do.
         if not if_empty:
             self.queue_purge(queue)
 

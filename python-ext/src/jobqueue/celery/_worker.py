@@ -37,6 +37,8 @@ from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
 from ._registration import register_application
 
+_SAVE_RETRY_SECONDS = 0.1
+
 
 class CeleryWorker(Worker):
     """A Worker with all of the application's tasks. By default, it serves the task_queues.
@@ -52,21 +54,28 @@ class CeleryWorker(Worker):
         app.loader.init_worker()  # imports the task modules
         super().__init__(app.queue, job_loggers=app.conf.get("jobqueue_job_loggers", ()))
         self._job_log.add_loggers(["celery.task"])  # the default log of tasks does not propagate
+
+        # Bootsteps and signal receivers expect these attributes of Celery's own worker.
         self.app = app
         self.options = options or {}
         self.hostname = host_format(default_nodename(self.options.get("hostname")))
         self.soft_time_limit = self.options.get("soft_time_limit")
         self.timer = Timer()
-        self.steps: list[Any] = []
-        self.before_start: Callable[[], None] = lambda: None  # never called in a child
-        self._is_celery_command = options is not None
+        self.steps: list[Any] = []  # the bootsteps
+
+        self._is_celery_command = options is not None  # `celery worker`, not `jobqueue work`
+        # That command sets this hook to apply its start-up options in the main process.
+        self.before_start: Callable[[], None] = lambda: None
         self._read_settings()
+
+        # Set while the worker starts.
         self._node: Node | None = None  # exists during run()
-        self._start_error: BaseException | None = None
-        # The handlers of Unix signals from before worker_process_init, by signal number.
-        self._inherited_handlers: dict[int, Any] = {}
+        self._start_error: BaseException | None = None  # from a bootstep, for example
         self._has_registered_tasks = False
         self._has_custom_logging = False
+        # The handlers of Unix signals from before worker_process_init, by signal number.
+        self._inherited_handlers: dict[int, Any] = {}
+
         self.on("child.started", self._on_child_started)
         self.on("child.stopping", self._on_child_stopping)
 
@@ -80,7 +89,9 @@ class CeleryWorker(Worker):
 
     def task_signal_handler(self, number: int) -> Any:
         """Returns the handler that a task or worker_process_init has set for a Unix signal."""
-        handler = signal.getsignal(number) if number in self._inherited_handlers else None
+        if number not in self._inherited_handlers:
+            return None
+        handler = signal.getsignal(number)
         is_from_application = callable(handler) and handler is not self._inherited_handlers[number]
         return handler if is_from_application else None
 
@@ -96,7 +107,7 @@ class CeleryWorker(Worker):
         self._node = Node(self)
         try:
             if not self._core.is_spawned():
-                self._store_settings(served)
+                self._save_settings(served)
                 self.before_start()
             self._core.set_master_timer(self._on_master_timer)
             code = super()._run_worker(served, overrides, output)
@@ -152,21 +163,21 @@ class CeleryWorker(Worker):
         register_application(self, self._runs_beat)
         self._has_registered_tasks = True
 
-    def _store_settings(self, queues: list[str]) -> None:
+    def _save_settings(self, queues: list[str]) -> None:
         """Saves the rate limits in the store, and notes there whether a result backend exists."""
         try:
             store_rate_limits(self.app, self.queue, queues)
             note_result_backend(self.app)
             remove_former_rate_limits(self.app, self.queue, queues)
         except StoreError:
-            self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
+            self.timer.call_after(_SAVE_RETRY_SECONDS, self._save_settings_when_ready, (queues,))
 
-    def _store_settings_when_ready(self, queues: list[str]) -> None:
+    def _save_settings_when_ready(self, queues: list[str]) -> None:
         """Tries again once the store is back. An earlier try could block the main process."""
         if self.ready():
-            self._store_settings(queues)
+            self._save_settings(queues)
         else:
-            self.timer.call_after(0.1, self._store_settings_when_ready, (queues,))
+            self.timer.call_after(_SAVE_RETRY_SECONDS, self._save_settings_when_ready, (queues,))
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         if info.name not in self.app.tasks:  # Celery logs the end of its tasks

@@ -59,7 +59,7 @@ class _Location(NamedTuple):
     name: Any = ""
     host: Any = ""
     port: Any = ""
-    service: Any = None
+    service: Any = None  # an entry of PostgreSQL's pg_service.conf
 
 
 # By alias: the database that the settings named at start-up, and the DSN of the store.
@@ -74,12 +74,11 @@ def store_dsn_of(connection: Any) -> str:
     """
     alias, current = connection.alias, _location(connection.settings_dict)
     startup = _startup_locations.setdefault(alias, current)
-    if (
-        current == startup
-        or alias not in _store_dsns
-        or _is_test_database(connection, startup.name)
-    ):
-        _store_dsns[alias] = dsn_of(connection)  # the password may have changed
+    if alias in _store_dsns:
+        is_tenant = current != startup and not _is_test_database(connection, startup.name)
+        if is_tenant:
+            return _store_dsns[alias]  # from before the switch
+    _store_dsns[alias] = dsn_of(connection)  # derived each time, because the password may change
     return _store_dsns[alias]
 
 

@@ -127,6 +127,7 @@ class ImmediateJob(StepMethods):
         """`undoable` is the step if it has an undo, and otherwise None."""
         begun = Outcome("running", handle=next(self._handles), key=str(uuid.uuid4()))
         if undoable:
+            # Prepare the Outcome with which a worker would tell the step to run its undo.
             self._undos[begun.handle] = _PendingUndo(undoable, begun._replace(state="undo"))
         return begun
 
@@ -148,6 +149,7 @@ class ImmediateJob(StepMethods):
         return Outcome("done", error_message=reason.decode())
 
     def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> Outcome:
+        """`code` is the exception's code or errno. A failed Outcome carries it as its value."""
         self._has_failed_step = True
         if handle in self._undos:  # whether or not the task catches the failure
             self._run_undo(self._undos.pop(handle))
@@ -167,8 +169,9 @@ class ImmediateJob(StepMethods):
         return Outcome("done")
 
     def _wait_for(self, names: Any, timeout: Any) -> Any:
+        """Returns the outcome, and the index of the received signal, which a timeout ignores."""
         self._has_failed_step = True
-        return Outcome("timed_out"), 0  # the index of the signal in `names`, unused here
+        return Outcome("timed_out"), 0
 
     def _commit(self) -> Outcome:
         """Makes the steps so far final, so that a later failure does not undo them."""
@@ -212,9 +215,10 @@ class ImmediateJob(StepMethods):
     def _call(
         self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
     ) -> Any:
-        """Runs child jobs, and returns the outcome of the whole call and that of each child.
+        """Implements job.call() and call_all(). Each of `messages` describes one child job.
 
-        `messages` has one entry per child. The call fails with the first child that has failed.
+        Returns the outcome of the whole call, which is the first failure if there is one, and the
+        outcome of each child.
         """
         children = [self._run_child(message) for message in messages]
         states = {child.state for child in children}

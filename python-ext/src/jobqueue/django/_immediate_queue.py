@@ -52,26 +52,31 @@ class _ImmediateQueue(DjangoThreadQueue):
     # These three methods store one job, the jobs of push_many(), and a batch, chain or graph.
 
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
-        return self._run_ready(super().push(name, payload, **_without_delay(options)))
+        id = super().push(name, payload, **_without_delay(options))
+        self._run_ready_jobs()
+        return id
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
-        return self._run_ready(super()._push_chunk(list(map(_job_without_delay, items))))
+        results = super()._push_chunk(list(map(_job_without_delay, items)))
+        self._run_ready_jobs()
+        return results
 
     def _create_flow(self, flow: Flow) -> str:
-        return self._run_ready(super()._create_flow(flow.map_jobs(_job_without_delay)))
+        id = super()._create_flow(flow.map_jobs(_job_without_delay))
+        self._run_ready_jobs()
+        return id
 
-    def _run_ready(self, result: Any) -> Any:
-        """Runs all ready jobs, and passes on `result`, the return value of the push."""
+    def _run_ready_jobs(self) -> None:
         if is_loop_running():  # Django forbids queries on an event loop
             with ThreadPoolExecutor(1) as thread:
                 context = copy_context()
-                return thread.submit(lambda: context.run(self._run_ready, result)).result()
+                thread.submit(lambda: context.run(self._run_ready_jobs)).result()
+            return
 
         # Try twice before giving up. reserve() also advances chains and batches, so a call that
         # returns None may have made their next job ready.
         while job := self._reserve_any() or self._reserve_any():
             self._run(job)
-        return result
 
     def _reserve_any(self) -> Job | None:
         return self.reserve(self.queues(), _LEASE_SECONDS)
@@ -79,19 +84,22 @@ class _ImmediateQueue(DjangoThreadQueue):
     def _run(self, job: Job) -> None:
         """Runs the job's task once, stores the outcome, and calls its `failed` hook if needed."""
         message: Any = job.name, job.payload
+        # `defined` has every @jobqueue.task. Any other name is imported as a Django task.
         if task := defined.get((job.name, job.version)):
             message = TaskMessage(message)
             message.task = task
+
         running = _ReservedJob(job)
         try:
             with running.cleanups:
                 result = running._run_task(message)
             if running.failure is None:
-                return job.done(result)
+                job.done(result)
+                return
         except Exception as error:
             log_exception(f'the task "{job.name}"', error)
             running.failure = error
-        job.fail(running.failure, undo=False)
+        job.fail(running.failure, undo=False)  # `running` takes care of reversing steps
 
         hook = task.options.get("failed") if task else None
         info = self.find(job.id)
@@ -108,7 +116,7 @@ class _ReservedJob(ImmediateJob):
     def __init__(self, job: Job) -> None:
         super().__init__(job.id, "default")
         self._job = job
-        self.cleanups = ExitStack()
+        self.cleanups = ExitStack()  # the functions given to defer(), to call after the task
         self.failure: str | BaseException | None = None
 
     def __getattr__(self, name: str) -> Any:
@@ -142,5 +150,5 @@ def _without_delay(options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _job_without_delay(job: Any) -> Any:
-    """`job` is a tuple of a name, a payload and possibly options."""
+    """`job` is (name, payload, options). It may be shorter, hence the slices."""
     return (*job[:2], *map(_without_delay, job[2:]))

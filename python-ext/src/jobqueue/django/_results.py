@@ -94,16 +94,12 @@ def update(frozen: Any, **fields: Any) -> Any:
     return frozen
 
 
-def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
-    """Returns the READY TaskResult of a Job or JobInfo. Raises PayloadError for a bad payload."""
-    with_defaults = {"args": [], "kwargs": {}, **payload} if isinstance(payload, dict) else payload
-    match with_defaults:
-        case {"args": list(args), "kwargs": dict(kwargs)}:
-            pass
-        case None:
-            args, kwargs, payload = [], {}, {}
-        case _:
-            raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
+def _arguments_in(task: Any, payload: Any) -> tuple[Any, Any]:
+    """Returns args and kwargs with an operator's edits applied, or raises PayloadError."""
+    args: Any = payload.get("args", []) if isinstance(payload, dict) else None
+    kwargs: Any = payload.get("kwargs", {}) if isinstance(payload, dict) else None
+    if not isinstance(args, list) or not isinstance(kwargs, dict):
+        raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
     # Ignoring an unknown key would run the task with its default arguments.
     if unknown := payload.keys() - _PAYLOAD_KEYS:
         raise _mismatch(
@@ -115,7 +111,15 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
             args, kwargs = apply_edits(_parameter_names(task), args, kwargs, edits)
         except ValueError as error:
             raise _mismatch(str(error)) from None
-    # using() would reject a job in a queue that has since been removed from the settings.
+    return args, kwargs
+
+
+def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
+    """Returns the READY TaskResult of a Job or JobInfo. Raises PayloadError for a bad payload."""
+    if payload is None:
+        payload = {}
+    args, kwargs = _arguments_in(task, payload)
+    # Task.using() would reject a job in a queue that has since been removed from the settings.
     task = update(
         copy(task),
         backend=alias,
@@ -132,7 +136,7 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     # batch or chain) or a rerun may have copied its context from another job, with that job's time.
     enqueued_ms = str(job.context.get(ENQUEUED_MS))
     is_inherited = job.flow_id or "$rerun_of" in job.context
-    if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):
+    if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):  # fits in a datetime
         return update(result, enqueued_at=time_of_ms(int(enqueued_ms)))
     return update(result, enqueued_at=_django_time(job.enqueued_at))
 
@@ -167,7 +171,8 @@ def _is_failure(info: JobInfo, attempt: dict[str, Any]) -> bool:
     """Whether an entry of the job's history belongs in TaskResult.errors."""
     if attempt["outcome"] not in ("done", "released", "stopped", "edited"):
         return True
-    # A cancellation counts too. It is the last entry, if that has the message of the last error.
+    # A cancellation is an error too, but has no outcome of its own. If the history records it, it
+    # is the last entry, and has the same message as the job's last error.
     last_message = info.last_error["message"] if info.last_error else ""
     is_last = attempt is info.history[-1]
     return info.reason == "cancelled" and is_last and attempt["message"] == last_message

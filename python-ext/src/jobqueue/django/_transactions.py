@@ -100,7 +100,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
             return None  # Django forbids the use of its connection in async code
         return View(self, connection).native()
 
-    def _immediate_queue(self) -> Any:
+    def _underlying_queue(self) -> Any:
         """Returns a queue whose methods write at once, bypassing the overrides below.
 
         It uses Django's connection if possible. Otherwise it is the base class of this Queue.
@@ -125,7 +125,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         on_stored = options.pop("_stored", lambda id: None)
 
         def write(name: str, payload: Any, options: dict[str, Any]) -> str:
-            id: str = self._immediate_queue().push(name, payload, **options)
+            id: str = self._underlying_queue().push(name, payload, **options)
             on_stored(id)
             return id
 
@@ -138,7 +138,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
         """Pushes a part of the jobs of push_many(), and returns an id or an error for each."""
         if not self._must_wait():
-            return list(self._immediate_queue()._push_chunk(items))
+            return list(self._underlying_queue()._push_chunk(items))
 
         results: list[PushResult] = []
         valid_jobs: list[Message] = []
@@ -151,7 +151,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
                 results.append(error)
 
         def write() -> None:
-            for result in self._immediate_queue()._push_chunk(valid_jobs):
+            for result in self._underlying_queue()._push_chunk(valid_jobs):
                 if isinstance(result, Exception):
                     raise result
 
@@ -177,7 +177,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
     def _create_flow_on_commit(self, flow: Flow) -> str:
         # Copy the jobs now; list() consumes a lazy iterable. The dry run validates the flow and
         # chooses its id without storing it.
-        flow = flow.map_jobs(_copy_of)
+        flow = flow.map_jobs(_copy_job)
         flow = flow._replace(members=list(flow.members))
         id = _store_flow(self, flow, dry_run=True)
         self._on_commit(lambda: _store_flow(self, flow, id=id))
@@ -185,14 +185,15 @@ class TransactionAwareQueue(DjangoThreadQueue):
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         """Sends a signal to a job. If that must wait for the commit, the result is always True."""
-        # A signal that is sent through Django's connection cannot report that the job does not
-        # exist. Unlike a push, it therefore uses that connection only if a transaction is open.
-        is_joined = self._joins_transaction and _in_transaction(connections[self._database])
-        send = (self._immediate_queue() if is_joined else super())._signal
+        send = super()._signal
         if self._must_wait():
             value = _validated_copy(value)
             self._on_commit(lambda: send(id, name, value, key))
             return True
+        # A signal that is sent through Django's connection cannot report that the job does not
+        # exist. Unlike a push, it therefore uses that connection only if a transaction is open.
+        if self._joins_transaction and _in_transaction(connections[self._database]):
+            return bool(self._underlying_queue()._signal(id, name, value, key))
         return bool(send(id, name, value, key))
 
 
@@ -218,9 +219,9 @@ def _prepare_for_later(
     return name, _validated_copy(payload), options
 
 
-def _copy_of(job: Any) -> Any:
+def _copy_job(job: Any) -> Any:
     """Protects a job from later changes to its payload and options."""
     match job:
         case (name, payload, *options) if isinstance(job, tuple):
             return name, _validated_copy(payload), *deepcopy(options)
-    return job
+    return job  # it has no payload, or is invalid and will be rejected by the dry run

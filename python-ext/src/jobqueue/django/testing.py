@@ -68,9 +68,9 @@ class _DjangoJobTester(JobTester):
         self._at_exit.enter_context(patch.object(self.worker, "_runner", runner))
         return super().__enter__()
 
-    # The next two methods run jobs for an async test. Under pytest-asyncio, the test is already in
-    # the main thread. Django's TestCase runs it in another thread, so the methods call their
-    # synchronous versions through sync_to_async(), which executes them in the main thread.
+    # The next two methods run jobs for an async test: on request, and after a push under
+    # run_immediately(). Django's TestCase runs such a test outside the main thread, and
+    # sync_to_async() leads back to it. Under pytest-asyncio, the test is in the main thread.
 
     async def arun_pending(self, *, raise_errors: bool = True) -> int:
         if threading.current_thread() is threading.main_thread():
@@ -115,7 +115,7 @@ class _AsgirefRunner(Runner):
             finally:
                 self._core.set_cancel_callback(None)
 
-        # _core is the worker of the C extension. Its call() enables timeouts and builds the pair.
+        # The C extension's call() lets a timeout interrupt the function, and catches its exception.
         return self._core.call(async_to_sync(run), ())
 
     def allow_reuse(self, job: Job) -> None:
