@@ -48,7 +48,8 @@ static const struct {
     {"track_started", "omit it, because a running job always has the state reserved"},
 };
 
-/* Replaces the error for an unknown option if Celery has an option of that name. */
+/* Replaces the error for an unknown option if Celery has an option of that name. Otherwise, or if
+ * jobq_conf_check() knows the name and only the value was wrong, the error stays. */
 static void add_celery_hint(jobq_conf *conf, const char *name)
 {
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(celery_options); i++) {
@@ -113,13 +114,17 @@ static bool add_element(core_state *state, jobq_conf *conf, const char *name, Py
 {
     const char *expected = NULL;
     jobq_token token;
-    if (element && PyType_Check(element)) {
+    if (element && PyType_Check(element)) { /* the format "N" releases the class */
         element = PyObject_CallFunction(core_imported(state, CORE_CLASS_NAME), "N", element);
     }
-    bool ok = element && read_token(state, name, element, &token);
-    const int rc = ok ? jobq_conf_add_value(conf, name, &token, &expected) : 0;
-    ok = expected ? core_reject_type(name, element, expected) : core_check(state, rc);
-    Py_XDECREF(element);
+    if (!element || !read_token(state, name, element, &token)) {
+        Py_XDECREF(element);
+        return false;
+    }
+
+    const int rc = jobq_conf_add_value(conf, name, &token, &expected);
+    const bool ok = expected ? core_reject_type(name, element, expected) : core_check(state, rc);
+    Py_DECREF(element);
     return ok;
 }
 

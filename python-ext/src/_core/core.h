@@ -34,26 +34,32 @@
 
 /* Python objects that the C code uses. The table in module.c lists their modules. */
 typedef enum {
-    CORE_MAKE_ERROR,   /* creates the exception for a library error */
-    CORE_INTERRUPTION, /* creates JobTimeout, JobStop or LeaseLost */
-    CORE_PAYLOAD_ERROR,
-    CORE_AS_DICT,   /* converts a dataclass to a dict */
-    CORE_UNIX_TIME, /* datetime -> (seconds, nanoseconds) */
-    CORE_ZONE_OF,   /* datetime -> (offset, zone name) */
-    CORE_IN_ZONE,   /* those four values -> datetime */
+    /* Functions */
+    CORE_MAKE_ERROR,    /* creates the exception for a library error */
+    CORE_INTERRUPTION,  /* creates JobTimeout, JobStop or LeaseLost */
+    CORE_PAYLOAD_ERROR, /* creates PayloadError */
+    CORE_AS_DICT,       /* dataclass -> dict */
+    CORE_UNIX_TIME,     /* datetime -> (seconds, nanoseconds) */
+    CORE_ZONE_OF,       /* datetime -> (offset, zone name) */
+    CORE_IN_ZONE,       /* those four values -> datetime */
+    CORE_CLASS_NAME,    /* class -> "shop.errors.NoStock" */
+    CORE_EXIT_FORK,     /* ends a process that a handler forked */
+    CORE_GETSIGNAL,     /* signal number -> its Python handler */
+
+    /* Classes */
     CORE_JOB_STATE_ENUM,
     CORE_JOB_INFO,
     CORE_STATS,
     CORE_FLOW_INFO,
     CORE_STEP_INFO,
-    CORE_CLASS_NAME,
-    CORE_EXIT_FORK,   /* ends a process that a handler forked */
-    CORE_PROPAGATORS, /* the functions that read each tracing library's current trace */
     CORE_DATETIME,
     CORE_TIMEDELTA,
-    CORE_EPOCH,
     CORE_ENUM,
-    CORE_GETSIGNAL,
+
+    /* Values */
+    CORE_PROPAGATORS, /* the functions that read each tracing library's current trace */
+    CORE_EPOCH,       /* the datetime of Unix time 0 */
+
     CORE_IMPORTS /* the number of imports */
 } core_import;
 
@@ -66,6 +72,7 @@ typedef struct {
     core_queue *queues;  /* list of all Queue objects */
     int testers;         /* active JobTesters; while any exists, real stores refuse pushes */
     jobq_reader *reader; /* reused for decoding */
+
     /* State for interrupting a job after a timeout or a forced stop (worker/interrupt.c). */
     jobq_job *job; /* the job that can be interrupted, or NULL */
     /* The Queue whose connection `job` uses, which must be locked to ask whether the job was
@@ -105,9 +112,9 @@ bool core_check(core_state *state, int64_t rc);
 PyObject *core_none_or_raise(core_state *state, int64_t rc);
 /* Creates the exception for `err`, or for the last error if `err` is NULL. */
 PyObject *core_error_make(core_state *state, const jobq_error *err);
-/* These three raise and return NULL. The first raises the library's last error, and the second
- * JobTimeout or JobStop for the JOBQ_INTERRUPT_* `kind`. */
+/* Raises the library's last error. Every core_raise*() returns NULL. */
 PyObject *core_raise_last(core_state *state);
+/* Raises JobTimeout or JobStop for the JOBQ_INTERRUPT_* `kind`. */
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job);
 /* Steals `exception`. If that is NULL because creating it failed, that failure stays raised. */
 PyObject *core_raise(PyObject *exception);
@@ -125,7 +132,11 @@ const char *core_read_cstring(PyObject *value, const char *name);
 /* Converts seconds or a timedelta to milliseconds. Rejects negative values and NaN. */
 bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out);
 
-/* Converters for the "O&" format of PyArg_ParseTuple(). */
+/* Converters for the "O&" format of PyArg_ParseTuple(). This reads a str into id.p and id.n:
+ *
+ *     core_str_arg id = {.name = "id"};
+ *     PyArg_ParseTuple(args, "O&", core_str_arg_read, &id);
+ */
 typedef struct {
     const char *name;
     bool optional; /* None is accepted and leaves `p` NULL */
@@ -133,6 +144,7 @@ typedef struct {
     size_t n;
 } core_str_arg;
 int core_str_arg_read(PyObject *value, void *arg);
+
 typedef struct {
     const char *name;
     long long value;
@@ -145,7 +157,7 @@ typedef struct {
     PyObject *list; /* owns the strings */
     size_t count;
 } core_names;
-/* Reads a list of strings, which may be NULL after an error, and steals it. */
+/* Reads and steals a list of strings. Fails if `list` is NULL because creating it failed. */
 bool core_strings_read(core_names *names, PyObject *list, const char *name);
 /* Reads a comma-separated string or an iterable of strings. NULL or None gives an empty list. */
 bool core_names_read(core_names *names, PyObject *value, const char *name);

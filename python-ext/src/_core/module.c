@@ -136,6 +136,8 @@ static PyMethodDef functions[] = {
     {"check_event", check_event, METH_VARARGS, NULL},
     {"outcome_name", outcome_name, METH_O, NULL},
     {"register_secret", register_secret, METH_O, NULL},
+
+    /* Defined in other files, with core_ before the name. */
     {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
@@ -150,36 +152,36 @@ static PyMethodDef functions[] = {
 
 /* ---- the module ------------------------------------------------------------------------------ */
 
-/* The module's integer constants. JOBQ_OUTCOME_LIST expands to an entry for each outcome of a job,
- * such as OUTCOME_DONE. ROLE_* says which process of a worker this is, and STEP_* what the worker's
- * loop must do next (jobqueue/sys/worker.h). */
-#define OUTCOME(name, label) {#name, name},
-static const struct {
+typedef struct {
     const char *name;
     int value;
-} constants[] = {
-    JOBQ_OUTCOME_LIST(OUTCOME){"ROLE_CHILD", JOBQ_ROLE_CHILD},
-    {"ROLE_INLINE", JOBQ_ROLE_INLINE},
-    {"STEP_STOP", JOBQ_STEP_STOP},
-    {"STEP_JOB", JOBQ_STEP_JOB},
-    {"STEP_EVENT", JOBQ_STEP_EVENT},
-    {"STEP_HOOK", JOBQ_STEP_HOOK},
-    {"STEP_WAIT", JOBQ_STEP_WAIT},
-    {"INTERRUPT_TIMEOUT", JOBQ_INTERRUPT_TIMEOUT},
-    {"INTERRUPT_STOP", JOBQ_INTERRUPT_STOP},
-    {"EXIT_INTERRUPTED", JOBQ_EXIT_INTERRUPTED},
+} int_constant;
+
+/* The ways in which an attempt can end: {"JOBQ_OUTCOME_DONE", JOBQ_OUTCOME_DONE}, and so on. */
+#define OUTCOME(name, label) {#name, name},
+static const int_constant outcomes[] = {JOBQ_OUTCOME_LIST(OUTCOME)};
+
+/* ROLE_* says which process of a worker this is, and STEP_* what the worker's loop must do next
+ * (jobqueue/sys/worker.h). */
+static const int_constant constants[] = {
+    {"ROLE_CHILD", JOBQ_ROLE_CHILD},         {"ROLE_INLINE", JOBQ_ROLE_INLINE},
+    {"STEP_STOP", JOBQ_STEP_STOP},           {"STEP_JOB", JOBQ_STEP_JOB},
+    {"STEP_EVENT", JOBQ_STEP_EVENT},         {"STEP_HOOK", JOBQ_STEP_HOOK},
+    {"STEP_WAIT", JOBQ_STEP_WAIT},           {"INTERRUPT_TIMEOUT", JOBQ_INTERRUPT_TIMEOUT},
+    {"INTERRUPT_STOP", JOBQ_INTERRUPT_STOP}, {"EXIT_INTERRUPTED", JOBQ_EXIT_INTERRUPTED},
     {"PUSH_CHUNK", JOBQ_PUSH_CHUNK},
 };
 
 static int add_constants(PyObject *module)
 {
-    static const char prefix[] = "JOBQ_";
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(constants); i++) {
-        const char *name = constants[i].name;
-        if (strncmp(name, prefix, strlen(prefix)) == 0) { /* from JOBQ_OUTCOME_LIST */
-            name += strlen(prefix);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(outcomes); i++) {
+        const char *name = outcomes[i].name + strlen("JOBQ_");
+        if (PyModule_AddIntConstant(module, name, outcomes[i].value) < 0) {
+            return -1;
         }
-        if (PyModule_AddIntConstant(module, name, constants[i].value) < 0) {
+    }
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(constants); i++) {
+        if (PyModule_AddIntConstant(module, constants[i].name, constants[i].value) < 0) {
             return -1;
         }
     }

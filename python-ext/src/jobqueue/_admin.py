@@ -43,9 +43,10 @@ class Filter(TypedDict, total=False):
 
 
 def _filter_values(filter: Filter) -> list[object]:
-    """Returns the filter's values in the order of an operation's parameters."""
+    """Returns the filter's values in the order of Filter's fields, which the library expects."""
     keys = Filter.__annotations__
-    for key in filter.keys() - keys:
+    if unknown := filter.keys() - keys:
+        key = next(iter(unknown))
         raise TypeError(f"unexpected keyword argument {key!r}; a filter has {', '.join(keys)}")
     return [filter.get(key) for key in keys]
 
@@ -392,11 +393,13 @@ class AdminMethods(_core.Queue):
     def schedules(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each schedule of one queue or of all queues.
 
-        Its keys are name, queue, job, cron, timezone, every (seconds), missed, overlap, declared,
-        paused, next_run_at, last_run_at, skipped_runs and held. held is None, or why a due run has
-        not been pushed: "queue_paused", "queue_full", "unknown_timezone", "unreadable",
-        "not_declared" (no running worker has the task that declares it) or "moving" (a change of
-        its queue has not finished).
+        The keys name, queue, job, cron, timezone, every (seconds), missed and overlap are as in
+        schedule(). The others are declared (by a worker's code), paused, next_run_at, last_run_at,
+        skipped_runs and held.
+
+        held is None, or why a due run has not been pushed: "queue_paused", "queue_full",
+        "unknown_timezone", "unreadable", "not_declared" (no running worker has the task that
+        declares it) or "moving" (a change of its queue has not finished).
         """
         return self._administer("schedules", queue)
 

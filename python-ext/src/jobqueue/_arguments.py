@@ -47,6 +47,8 @@ class Arguments:
     def _build(self, parameter: Parameter) -> Converter:
         annotation = self._scope.evaluate(parameter.annotation)
         if parameter.kind is Parameter.VAR_KEYWORD:
+            # The whole dict is an Options for `**kwargs: Unpack[Options]`, and a dict[str, int] for
+            # `**kwargs: int`.
             if is_form(typing.get_origin(annotation), "Unpack"):
                 annotation = typing.get_args(annotation)[0]
             else:
@@ -95,9 +97,9 @@ class Arguments:
         is_result = converter is self._result
         subject = f'task "{self._task}"'
         try:
-            return (
-                _decode_and_warn(converter, subject, value) if decoding else converter.encode(value)
-            )
+            if decoding:
+                return _decode_and_warn(converter, subject, value)
+            return converter.encode(value)
         except (Mismatch, RecursionError) as error:
             failure = _mismatch_error(error, subject, "result" if is_result else "payload", name)
         except TypeError as error:
@@ -105,7 +107,7 @@ class Arguments:
             raise TypeError(f"{subject}, {part}: {error}") from error.__cause__
         # This flag tells the worker that the stored payload is wrong, so a retry cannot help.
         failure._argument_mismatch = decoding and not is_result
-        raise failure
+        raise failure  # outside `except`, so that the internal Mismatch is not chained to it
 
 
 def _decode_and_warn(converter: Converter, subject: str, stored: Any) -> Any:
@@ -125,6 +127,13 @@ def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
     return failure
 
 
+def _build_now(scope: Scope, annotation: Any) -> Converter:
+    converter = build_converter(annotation, scope)
+    while isinstance(converter, Lazy):  # a placeholder that would build it on first use
+        converter = converter.target
+    return converter
+
+
 class Conversion:
     """The conversion of a single value, such as the result of job.step(). Raises as Arguments does.
 
@@ -133,10 +142,8 @@ class Conversion:
 
     def __init__(self, subject: str, root: str, annotation: Any, scope: Scope) -> None:
         self._subject, self._root = subject, root
-        self._converter: Converter = self._apply(lambda a: build_converter(a, scope), annotation)
         # Building the converter now rejects an unsupported type before the step's function runs.
-        while isinstance(self._converter, Lazy):
-            self._converter = self._apply(lambda lazy: lazy.target, self._converter)
+        self._converter: Converter = self._apply(functools.partial(_build_now, scope), annotation)
 
     def encode(self, value: Any) -> Any:
         return self._apply(self._converter.encode, value)

@@ -74,27 +74,33 @@ class Attempt:
         _run        the state of this run's steps, or None if it has not needed any
     """
 
-    _requires_same_version = True  # of the job and of a task that the resolver returns
+    # Whether a task from the resolver must have the job's version. A failure hook accepts any.
+    _requires_same_version = True
 
     def __init__(
         self, worker: Worker, job: Job, handler_index: int, decode_error: BaseException | None
     ) -> None:
         self.worker = worker
-        self.core = job._worker = worker._core
+        self.core = worker._core
         self.runner = worker._runner
         self.transactions = worker._transactions
         self.job = job
         self.handler_index = handler_index
         self.decode_error = decode_error
+        job._worker = self.core
+
+        # What to call. Stages 1 and 2 set these.
         self.handler: Callback | None = None
         self.declared_task: Task[..., Any] | None = None  # converts the handler's result
         self.failure_hook: Callback | None = None
+        self.middleware: MiddlewareChain | None = None
+
+        # How the attempt has ended. Any stage may set these.
         self.outcome = _core.OUTCOME_DONE
         self.delay_ms = USE_BACKOFF  # before the next attempt
         self.error: BaseException | None = None
         self.explicit_outcome = False  # whether release(), fail() or delete() set the outcome
         self.exit_status: int | None = None  # the status passed to sys.exit()
-        self.middleware: MiddlewareChain | None = None
 
     def run(self) -> None:
         """Runs the handler, listeners and cleanups, then settles the job."""
@@ -188,8 +194,8 @@ class Attempt:
             if not self._check_call(ok, handler):
                 return False
             if handler is not None:
-                ok, may_run = self.runner.call(self._use_resolved, handler)
-                return self._check_call(ok, may_run) and bool(may_run)
+                ok, result = self.runner.call(self._use_resolved, handler)
+                return self._check_call(ok, result) and bool(result)
         self._set_outcome(self.core.missing_handler_outcome(self.job.name))
         return False
 
@@ -248,7 +254,7 @@ class Attempt:
         if listeners:
             error = self.runner.fire(listeners, self._event("job.processing"), stop_on_error=True)
             if error is not None:
-                self._check_call(False, error)
+                self._handle_raised(error)
                 return
             if self.job._interrupt:  # a listener swallowed the interrupt
                 return
@@ -286,7 +292,7 @@ class Attempt:
         if self.job._has_steps and self._apply_undo_outcome(None if ok else value):
             return
         if not ok:
-            self._check_call(ok, value)
+            self._handle_raised(value)
         elif self.job._outcome is not None:
             self._apply_explicit_outcome()
         elif value is not None:
@@ -312,7 +318,12 @@ class Attempt:
         return True
 
     def _apply_undo_outcome(self, error: BaseException | None) -> bool:
-        """Returns True if undoing the job's steps (_steps/undoing.py) has decided the outcome."""
+        """Returns True if undoing the job's steps (_steps/undoing.py) has decided the outcome.
+
+        A step can have an undo, such as a refund for a charge. If `error` is a step's uncaught
+        failure, the job is suspended, and later runs call the undos. After the last one,
+        final_undo_error() returns the error with which the job fails for good.
+        """
         try:
             failure = final_undo_error(self.job, error)
         except QueueError as store_error:
@@ -328,15 +339,18 @@ class Attempt:
 
     def _check_call(self, ok: bool, value: Any) -> bool:
         """Takes the result of a call(), and returns `ok`. An exception sets the outcome."""
-        if ok:
-            return True
-        if isinstance(value, SystemExit):
-            self._handle_exit(value)
+        if not ok:
+            self._handle_raised(value)
+        return ok
+
+    def _handle_raised(self, error: BaseException) -> None:
+        """Sets the outcome for whatever application code has raised."""
+        if isinstance(error, SystemExit):
+            self._handle_exit(error)
         elif self.job.is_suspended():
-            log_ignored_exception(self.job, value)
+            log_ignored_exception(self.job, error)
         else:
-            self._handle_exception(ungrouped(value))
-        return False
+            self._handle_exception(ungrouped(error))
 
     def _handle_exception(self, error: BaseException) -> None:
         interrupt, interrupt_error = self._received_interrupt()
@@ -432,7 +446,8 @@ class Attempt:
         name = _OUTCOME_EVENTS.get(self.outcome)
         data: dict[str, Any] = {}
         if self.error is not None and not self.explicit_outcome:
-            name = name if self.outcome == _core.OUTCOME_SUSPENDED else "job.exception"
+            if self.outcome != _core.OUTCOME_SUSPENDED:
+                name = "job.exception"
             data = {"exception": self.error, "outcome": _core.outcome_name(self.outcome)}
         listeners = self.worker._listeners.get(name or "", ())
         if not name or not listeners:

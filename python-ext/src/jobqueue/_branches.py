@@ -36,7 +36,7 @@ _POLL_SECONDS = 0.01
 # An exception cannot be delayed forever, because the step to undo may come after the code that
 # catches it. The exception is raised once no step has run for this long.
 _IDLE_SECONDS = 5.0
-# The wait is shorter if each remaining branch has created tasks that are still unfinished. Such a
+# The wait is shorter if each remaining branch is a creator of tasks that are unfinished. Such a
 # branch is probably inside a gather(), where it cannot move until the exception is raised.
 _IDLE_SECONDS_OF_CREATORS = 1.0
 
@@ -73,6 +73,7 @@ class _Branch:
             child.parent = self.parent
 
     async def run_delaying_errors(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        """Wraps the task's coroutine (case 2). A task without steps raises as usual."""
         try:
             return await coroutine
         except (Exception, Suspended, BaseExceptionGroup) as error:
@@ -138,14 +139,17 @@ class Branches:
     """The branches of one run. Outside tracked(), all code counts as the handler's own task."""
 
     def __init__(self, running_steps: set[asyncio.Future[None]]) -> None:
+        # Case 1 at the top of this file: caught failures.
         self.root_failures: set[int] = set()  # the `failures` of the handler's own branch
-        self.unfinished: set[_Branch] = set()  # without the handler's own
+        self._is_tracked = False  # whether tracked() has been entered
+
+        # Case 2: delayed exceptions.
         self.is_undoing = False  # whether this run only serves to reach an undo; set by _steps
-        self._is_tracked = False
+        self.unfinished: set[_Branch] = set()  # without the handler's own
         self._running_steps = running_steps  # _steps/concurrency.py keeps this set up to date
         self._delayed: dict[asyncio.Event, _DelayedError] = {}  # setting the event ends the delay
-        self._idle_seconds = 0.0
-        self._timer: asyncio.TimerHandle | None = None
+        self._idle_seconds = 0.0  # since a step last ran, or a delay began or ended
+        self._timer: asyncio.TimerHandle | None = None  # of the next _release_due_errors()
 
     @contextmanager
     def tracked(self, job: Job) -> Iterator[None]:
@@ -161,6 +165,8 @@ class Branches:
     def _current(self) -> _Branch | None:
         branch = current_branch.get()
         return branch if branch and branch.tree is self else None
+
+    # ---- 1. caught failures --------------------------------------------------------------------
 
     def _failures_seen_by_caller(self) -> set[int]:
         branch = self._current()
@@ -180,16 +186,20 @@ class Branches:
         if self._is_tracked:
             job._steps_caught(tuple(self._failures_seen_by_caller()))
 
+    # ---- 2. delaying exceptions until the undo has run -----------------------------------------
+
     async def delay_in_step(self, job: Job, error: BaseException) -> None:
         """Delays a step's exception at the step, if the end of the branch would be too late.
 
         Suppose that a step raises inside `async with TaskGroup()`. Leaving that block would cancel
         the branch's children, one of which may be on its way to the undo.
         """
-        branch = self._current()
         if not self.is_undoing:
             return
-        has_other_tasks = bool(branch.children) if branch else len(asyncio.all_tasks()) > 1
+        if branch := self._current():
+            has_other_tasks = bool(branch.children)
+        else:  # the caller is not tracked, so any task could be its child
+            has_other_tasks = len(asyncio.all_tasks()) > 1
         if has_other_tasks:
             await self.delay(job, branch, error)
 
@@ -201,9 +211,9 @@ class Branches:
         # Exceptions of deeper branches are raised first. At the same depth, a failure goes first,
         # because the handler may catch it and continue to the undo. Suspended, which is not an
         # Exception, would only end the run.
-        priority = branch.depth if branch else 0, isinstance(error, Exception)
+        depth, is_failure = (branch.depth if branch else 0), isinstance(error, Exception)
         released = asyncio.Event()
-        self._delayed[released] = _DelayedError(branch, priority)
+        self._delayed[released] = _DelayedError(branch, priority=(depth, is_failure))
         self._idle_seconds = 0
         try:
             if self._timer is None:

@@ -112,7 +112,7 @@ class ConcurrentAttempt(Attempt):
                 listeners, self._event("job.processing"), stop_on_error=True
             )
             if error is not None:
-                self._check_call(ok=False, value=error)
+                self._handle_raised(error)
                 return
         assert self.handler is not None
         handler = self._with_middleware(self.handler) if self.worker._middleware else self.handler

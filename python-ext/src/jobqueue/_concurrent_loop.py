@@ -97,7 +97,7 @@ class ConcurrentLoop:
             elif kind == _core.STEP_WAIT:
                 await self._wait_for_wakeup()
             elif kind == _core.STEP_JOB and self._is_concurrent(handler_index=details[1]):
-                self.core.mark_concurrent()
+                self.core.mark_concurrent()  # or the next poll() would invalidate the Job
                 self._start(ConcurrentAttempt(worker, *details))
                 del details  # do not keep the payload alive after the job
                 await asyncio.sleep(0)  # lets the new task start
@@ -108,6 +108,7 @@ class ConcurrentLoop:
         """Calls an event's listeners, and rolls back the transactions that they leave open."""
         worker = self.worker
         listeners, event = worker._events.listeners_and_event(*details)
+        # If a listener calls sys.exit(), the child takes no further job.
         worker._events.retire_on_exit(await worker._runner.afire(listeners, event))
         if self.running:  # an open transaction may belong to a running job
             return

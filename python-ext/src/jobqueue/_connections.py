@@ -40,13 +40,16 @@ def _is_django(value: Any) -> bool:
     return is_proxy or _is(value, "django.db.backends.base.base", "BaseDatabaseWrapper")
 
 
+# ---- recognising a connection ------------------------------------------------------------------
+
+
 def client_of(connection: Any) -> Client:
     """Returns the Client for a connection or session. Raises TypeError if it is unsupported."""
-    if _is(connection, "sqlalchemy.orm", "scoped_session") or _is(
-        connection, "sqlalchemy.ext.asyncio", "async_scoped_session"
-    ):
-        connection = connection()
+    is_scoped = _is(connection, "sqlalchemy.orm", "scoped_session")
+    if is_scoped or _is(connection, "sqlalchemy.ext.asyncio", "async_scoped_session"):
+        connection = connection()  # returns the session of the current thread or task
     if _is(connection, "sqlalchemy.ext.asyncio", "AsyncSession", "AsyncConnection"):
+        # Each wraps a synchronous object, which run_sync() passes to the given function.
         inner = getattr(connection, "sync_session", None) or connection.sync_connection
         run = partial(connection.run_sync, _execute_sqlalchemy)
         return client_of(inner)._replace(execute=run, is_async=True)
@@ -65,7 +68,7 @@ def client_of(connection: Any) -> Client:
 
 
 def _django_in_transaction(wrapper: Any) -> bool:
-    if wrapper.connection is None:
+    if wrapper.connection is None:  # Django has not connected yet
         return not wrapper.settings_dict["AUTOCOMMIT"]
     return bool(wrapper.in_atomic_block or not wrapper.get_autocommit())
 
@@ -76,9 +79,8 @@ def _in_transaction(connection: Any) -> bool:
         return connection.in_transaction or _needs_begin(connection)
     if _is(connection, "asyncpg", "Connection"):
         return bool(connection.is_in_transaction())
-    if _is(connection, "psycopg", "Connection", "AsyncConnection") or _is(
-        connection, "psycopg2.extensions", "connection"
-    ):
+    is_psycopg3 = _is(connection, "psycopg", "Connection", "AsyncConnection")
+    if is_psycopg3 or _is(connection, "psycopg2.extensions", "connection"):
         return not connection.autocommit or connection.info.transaction_status != _PQTRANS_IDLE
     return True
 
@@ -110,6 +112,15 @@ def _plain_client(connection: Any) -> Client:
     )
 
 
+def _sqlalchemy_client(target: Any, dialect: Any) -> Client:
+    styles = {"pyformat": "format", "numeric_dollar": "numeric"}
+    return Client(
+        "mysql" if dialect.name == "mariadb" else dialect.name,
+        styles.get(dialect.paramstyle, dialect.paramstyle),
+        partial(_execute_sqlalchemy, target),
+    )
+
+
 def identity_of(connection: Any) -> Any:
     """Returns an object that is replaced when the application selects another database.
 
@@ -120,6 +131,9 @@ def identity_of(connection: Any) -> Any:
     if _is_django(connection):
         return connection.connection
     return connection
+
+
+# ---- executing a statement ---------------------------------------------------------------------
 
 
 def values_of(rows: Iterable[Any]) -> list[bytes | None]:
@@ -172,20 +186,10 @@ async def _execute_async_psycopg(connection: Any, sql: str, parameters: Paramete
         return await cursor.fetchall() if cursor.description else []
 
 
-def _sqlalchemy_client(target: Any, dialect: Any) -> Client:
-    styles = {"pyformat": "format", "numeric_dollar": "numeric"}
-    return Client(
-        "mysql" if dialect.name == "mariadb" else dialect.name,
-        styles.get(dialect.paramstyle, dialect.paramstyle),
-        partial(_execute_sqlalchemy, target),
-    )
-
-
 def _execute_sqlalchemy(target: Any, sql: str, parameters: Parameters) -> Any:
     connection = target.connection() if _is(target, "sqlalchemy.orm", "Session") else target
-    if connection.dialect.name == "sqlite" and _needs_begin(
-        connection.connection.driver_connection
-    ):
+    is_sqlite = connection.dialect.name == "sqlite"
+    if is_sqlite and _needs_begin(connection.connection.driver_connection):
         connection.exec_driver_sql("BEGIN IMMEDIATE")
     result = connection.exec_driver_sql(sql, parameters)
     return [tuple(row) for row in result] if result.returns_rows else []

@@ -2,7 +2,8 @@
 """The methods of Job that are written in Python, except for those in steps.py.
 
 Job is a class of the C extension, to which add_methods() copies them. Most set the outcome of the
-attempt: done, failed or released. job._kind says where a Job came from:
+attempt: done, failed or released. They do so with the extension's method
+job._set_outcome(outcome, delay or None, result or None). job._kind says where a Job came from:
 
     "handler"   A worker passed it to a handler, and stores the outcome when that ends.
     "reserved"  Queue.reserve() returned it, and the outcome is stored at once.
@@ -60,7 +61,8 @@ def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> N
     if error is not None:
         record_error(job, error)
         if isinstance(ungrouped(error), StepError):
-            # A step has failed for good. If this was the last try, the undos must run.
+            # A step has failed for good. _give_up() does not prevent retries: it makes the undos
+            # run if this was the job's last try.
             job._give_up()
     job._set_outcome(_core.OUTCOME_FAILED, delay, None)
 

@@ -32,12 +32,15 @@ class JobLogHandler(logging.Handler):
 
     It finds the first of the logger's other handlers that accepts the record, and borrows that
     handler's level, filters and formatter, so that what they hide stays hidden.
+
+    A forwarding handler, such as QueueHandler, is skipped by default, because the handlers behind
+    it are unknown and might redact the record.
     """
 
     def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
         self.logger = logger
-        self.copies_forwarded = False  # whether to copy even if _is_forwarding()
+        self.copies_forwarded = False  # whether to use forwarding handlers anyway
         # The last attempt whose log got the notice about missing lines, as (job.id, job.fence). The
         # fence is a number that increases with each delivery of a job.
         self._notified_attempt: tuple[str, int] | None = None
@@ -54,13 +57,18 @@ class JobLogHandler(logging.Handler):
                     _copied.add(record)
                     job.log(_format(handler, accepted))
                     return
-            is_root = self.logger is logging.getLogger()
-            if skipped_handler and is_root and self._notified_attempt != (job.id, job.fence):
-                self._notified_attempt = job.id, job.fence
-                job.log(
-                    f"Log lines are missing, because the handlers behind {skipped_handler} might "
-                    'redact them. To copy them anyway, add "root" to job_loggers.'
-                )
+            if skipped_handler and self.logger is logging.getLogger():
+                self._note_missing_lines(job, skipped_handler)
+
+    def _note_missing_lines(self, job: Job, skipped_handler: str) -> None:
+        """Explains in the job's log, once per attempt, why records were not copied."""
+        if self._notified_attempt == (job.id, job.fence):
+            return
+        self._notified_attempt = job.id, job.fence
+        job.log(
+            f"Log lines are missing, because the handlers behind {skipped_handler} might "
+            'redact them. To copy them anyway, add "root" to job_loggers.'
+        )
 
 
 def _job_of(record: logging.LogRecord) -> Job | None:
@@ -140,7 +148,7 @@ class JobLog:
             if present := handler.logger.handlers:
                 if handler not in present:
                     handler.logger.addHandler(handler)
-                elif len(present) == 1:
+                elif len(present) == 1:  # ours is the only one left
                     handler.logger.removeHandler(handler)
 
     def _on_root_record(self, record: logging.LogRecord) -> bool:

@@ -103,9 +103,12 @@ def _restore_type(value: Any, old: Any) -> Any:
     if type(value) is list and type(old) is list and old:
         # Elements that the operator has appended get the type of the last old element.
         return [_restore_type(each, old[min(i, len(old) - 1)]) for i, each in enumerate(value)]
-    if type(value) is str and type(_plain_copy(old)) is str:
-        return old.fromisoformat(value) if isinstance(old, (date, time)) else type(old)(value)
-    return value
+    is_edited_as_text = type(value) is str and type(_plain_copy(old)) is str
+    if not is_edited_as_text:
+        return value
+    if isinstance(old, (date, time)):
+        return old.fromisoformat(value)
+    return type(old)(value)  # a str, UUID, Decimal, Enum or very large int
 
 
 def _dict_items(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:

@@ -17,44 +17,14 @@ if TYPE_CHECKING:
     from ._core import Job
     from .records import JobInfo
 
-_CONTROL_TO_SPACE = dict.fromkeys([*range(0x20), *range(0x7F, 0xA0)], " ")
+# ---- describing an exception -------------------------------------------------------------------
 
-
-def _replace_control_characters(record: logging.LogRecord) -> bool:
-    """Keeps stored names, ids and error messages from controlling a terminal or forging lines."""
-    if isinstance(record.args, tuple):
-        record.args = tuple(
-            a.translate(_CONTROL_TO_SPACE) if isinstance(a, str) and not a.isprintable() else a
-            for a in record.args
-        )
-    return True
-
-
-log = logging.getLogger("jobqueue")
-log.addFilter(_replace_control_characters)
-_attempt_log = logging.getLogger("jobqueue.attempts")
-_attempt_log.addFilter(_replace_control_characters)
-# The worker's output already shows failed attempts. Without any handler, logging would repeat them
-# on standard error.
-_attempt_log.addHandler(logging.NullHandler())
 _PACKAGE_DIRECTORY = os.path.dirname(os.path.abspath(__file__)) + os.sep
-_MAX_STACK_CHARACTERS = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
 _FRAME = re.compile(r'^  File "(.*)", line (\d+), in (.*)$', re.MULTILINE)
-# If a job is dead (has failed permanently) for one of these reasons, its last attempt normally logs
-# the error. log_dead_job() then only warns, so that error trackers do not report it twice.
-REASONS_LOGGED_BY_ATTEMPT = (
-    "attempts_exhausted",
-    "crashed",
-    "deadline_passed",
-    "not_retryable",
-    "timed_out",
-    "undecodable",
-    "undo_failed",
-)
-_MAX_CHAINED_EXCEPTIONS = 16
 _MAX_FRAMES = 100
+_MAX_STACK_CHARACTERS = 60 * 1024
 _MAX_CACHED_STACKS = 64
 # Formatting a stack parses the source of every frame, which takes longer than ten short jobs. When
 # a service is down, thousands of jobs fail at the same few places.
@@ -87,8 +57,11 @@ def _skip_internal_frames(trace: TracebackType | None) -> TracebackType | None:
 def _location(error: BaseException) -> str:
     """Returns the innermost file:line, outside this package if possible."""
     frames = traceback.walk_tb(error.__traceback__)
-    places = [f"{frame.f_code.co_filename}:{line}" for frame, line in frames] or [""]
-    return next((p for p in reversed(places) if not p.startswith(_PACKAGE_DIRECTORY)), places[-1])
+    places = [f"{frame.f_code.co_filename}:{line}" for frame, line in frames]
+    for place in reversed(places):
+        if not place.startswith(_PACKAGE_DIRECTORY):
+            return place
+    return places[-1] if places else ""
 
 
 def _format_stack(trace: TracebackType) -> str:
@@ -175,6 +148,11 @@ def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
     )
 
 
+# ---- classifying an exception ------------------------------------------------------------------
+
+_MAX_CHAINED_EXCEPTIONS = 16
+
+
 def may_retry(job: Job, error: BaseException) -> bool:
     """Returns False if the error is a NotRetryable, or dont_retry or retry_on excludes it."""
     if isinstance(error, NotRetryable):
@@ -207,6 +185,41 @@ def ungrouped(error: BaseException) -> BaseException:
     return error
 
 
+# ---- logging -----------------------------------------------------------------------------------
+
+# If a job is dead (has failed permanently) for one of these reasons, its last attempt normally logs
+# the error. log_dead_job() then only warns, so that error trackers do not report it twice.
+REASONS_LOGGED_BY_ATTEMPT = (
+    "attempts_exhausted",
+    "crashed",
+    "deadline_passed",
+    "not_retryable",
+    "timed_out",
+    "undecodable",
+    "undo_failed",
+)
+_CONTROL_TO_SPACE = dict.fromkeys([*range(0x20), *range(0x7F, 0xA0)], " ")
+
+
+def _replace_control_characters(record: logging.LogRecord) -> bool:
+    """Keeps stored names, ids and error messages from controlling a terminal or forging lines."""
+    if isinstance(record.args, tuple):
+        record.args = tuple(
+            a.translate(_CONTROL_TO_SPACE) if isinstance(a, str) and not a.isprintable() else a
+            for a in record.args
+        )
+    return True
+
+
+log = logging.getLogger("jobqueue")
+log.addFilter(_replace_control_characters)
+_attempt_log = logging.getLogger("jobqueue.attempts")
+_attempt_log.addFilter(_replace_control_characters)
+# The worker's output already shows failed attempts. Without any handler, logging would repeat them
+# on standard error.
+_attempt_log.addHandler(logging.NullHandler())
+
+
 def log_exception(source: str, error: BaseException) -> None:
     """Logs an exception that cannot be propagated to the application.
 
@@ -228,6 +241,7 @@ def logging_errors(operation: str) -> Iterator[None]:
 
 def log_ignored_exception(job: Job, error: BaseException) -> None:
     """Warns of an exception raised after a step has suspended the job, which will run again."""
+    # Of a group, only the members other than Suspended matter. split() returns them second.
     others = error.split(Suspended)[1] if isinstance(error, BaseExceptionGroup) else error
     if others is None or any(isinstance(e, Suspended) for e in exception_chain(others)):
         return  # the exception is the suspension itself, or was caused by it

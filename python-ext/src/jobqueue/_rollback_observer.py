@@ -24,6 +24,15 @@ _CONTROL = re.compile(
     r"\s*(commit|end|savepoint|release|rollback)\b(?:\s+(?:transaction|work|to|savepoint)\b)*"
     r"[\s\"'`]*(\w*)"
 )
+# The statements that each event stands for. SQLAlchemy always ends the innermost savepoint, so the
+# one name "a" serves for all.
+_SQLALCHEMY_EVENTS = {
+    "commit": ["COMMIT"],
+    "rollback": ["ROLLBACK"],
+    "savepoint": ["SAVEPOINT a"],
+    "release_savepoint": ["RELEASE a"],
+    "rollback_savepoint": ["ROLLBACK TO a", "RELEASE a"],
+}
 
 
 class _Savepoint(NamedTuple):
@@ -36,7 +45,7 @@ class _Transaction:
 
     def __init__(self, rolled_back: list[int]) -> None:
         self.labels: list[int] = []  # of the uncommitted pushes, oldest first
-        self.last_was_release = False
+        self.last_was_release = False  # the last statement was RELEASE; see _poll_sqlite()
         self._savepoints: list[_Savepoint] = []
         self._rolled_back = rolled_back  # the detector's list, to which this object appends
 
@@ -110,14 +119,7 @@ class StatementObserver:
                 for sql in statements:
                     transaction.observe(sql)
 
-            # SQLAlchemy always ends the innermost savepoint, so one name serves for all.
-            for event, *statements in (
-                ("commit", "commit"),
-                ("rollback", "rollback"),
-                ("savepoint", "savepoint a"),
-                ("release_savepoint", "release a"),
-                ("rollback_savepoint", "rollback to a", "release a"),
-            ):
+            for event, statements in _SQLALCHEMY_EVENTS.items():
                 sys.modules["sqlalchemy.event"].listen(db, event, partial(observe, statements))
             # A connection that is garbage collected loses its open transaction.
             weakref.finalize(db, transaction.observe, "rollback")

@@ -74,6 +74,8 @@ class Runner:
         self._loop: Any = None
         self._abandoned_thread = False  # a task was cancelled while it waited for a thread
 
+    # ---- calling a function --------------------------------------------------------------------
+
     def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """Returns (True, result) or (False, exception), after awaiting an async function."""
         ok, value = self._core.call(function, args)
@@ -81,6 +83,25 @@ class Runner:
             return self.complete(value) if ok else (False, value)
         finally:
             del value  # avoids a reference cycle through the exception's traceback
+
+    async def acall(self, function: Callback, *args: Any) -> tuple[bool, Any]:
+        """call() for code that already runs on the event loop."""
+        pid = os.getpid()
+        ok, value = self._core.call(function, args)
+        try:
+            if ok and is_awaitable(value):
+                value = await await_result(value)
+            elif ok:
+                check_result(value)
+        except BaseException as error:  # must not affect the other jobs
+            ok, value = False, error
+        try:
+            # If the function has called os.fork(), the child must not go on as a second worker.
+            if os.getpid() != pid:
+                exit_fork(None if ok else value)
+            return ok, value
+        finally:
+            del value  # avoids a reference cycle, as in call()
 
     def complete(self, result: Any) -> tuple[bool, Any]:
         """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
@@ -133,6 +154,8 @@ class Runner:
         if self._loop is not None and not self._abandoned_thread:
             job._set_cooperative()
 
+    # ---- the private event loop ----------------------------------------------------------------
+
     def event_loop(self) -> asyncio.AbstractEventLoop:
         """Returns the private loop, ready to run. A loop that a handler has closed is replaced."""
         if self._loop is None or self._loop.is_closed():
@@ -149,7 +172,7 @@ class Runner:
 
         An interrupted run_until_complete() can leave such a callback, which would end the next job.
         """
-        loop.stop()
+        loop.stop()  # makes the following run_forever() return after one iteration
         self._core.call(loop.run_forever, ())
 
     def forget_loop(self) -> None:
@@ -171,6 +194,8 @@ class Runner:
             loop.run_until_complete(loop.shutdown_asyncgens())
             loop.close()
 
+    # ---- calling an event's listeners ----------------------------------------------------------
+
     def fire(
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
@@ -189,25 +214,6 @@ class Runner:
             if error is not None:
                 return error
         return None
-
-    async def acall(self, function: Callback, *args: Any) -> tuple[bool, Any]:
-        """call() for code that already runs on the event loop."""
-        pid = os.getpid()
-        ok, value = self._core.call(function, args)
-        try:
-            if ok and is_awaitable(value):
-                value = await await_result(value)
-            elif ok:
-                check_result(value)
-        except BaseException as error:  # must not affect the other jobs
-            ok, value = False, error
-        try:
-            # If the function has called os.fork(), the child must not go on as a second worker.
-            if os.getpid() != pid:
-                exit_fork(None if ok else value)
-            return ok, value
-        finally:
-            del value  # avoids a reference cycle, as in call()
 
     async def afire(
         self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False

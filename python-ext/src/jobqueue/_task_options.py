@@ -34,22 +34,25 @@ class DeclaredPush:
 
     def __init__(self, task: str, signature: Signature, options: dict[str, Any]) -> None:
         self._task, self._parameters = task, signature.parameters
+        # The options that do not depend on the arguments of a call.
         self.fixed = {
             k: value for k in FIXED_OPTIONS if (value := options.pop(k, None)) is not None
         }
-        self._unique: str | bool | None = options.pop("unique", None)
-        self._group: str | None = options.pop("group", None)
+        self._unique: str | bool | None = options.pop("unique", None)  # a parameter, or True
+        self._group: str | None = options.pop("group", None)  # a parameter
         tags = options.pop("tags", None)
         if (debounce := options.pop("debounce", None)) is not None:
             self._debounce(debounce)
 
-        unique = None if isinstance(self._unique, bool) else self._unique
-        checked = {**self.fixed, "unique": unique, "group": self._group}
-        _core.validate_task(task, checked | ({"tags": tags} if tags else {}), {})
+        unique_parameter = None if isinstance(self._unique, bool) else self._unique
+        checked = {**self.fixed, "unique": unique_parameter, "group": self._group}
+        if tags:
+            checked["tags"] = tags
+        _core.validate_task(task, checked, {})  # {}: no handler options
         self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
 
         # Pairs of an option and the parameter that it names.
-        used = [("unique", unique), ("group", self._group)]
+        used = [("unique", unique_parameter), ("group", self._group)]
         used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
         self.uses_arguments = any(name is not None for _, name in used)
         for option, name in used:
@@ -65,6 +68,7 @@ class DeclaredPush:
             )
 
     def _debounce(self, delay: Any) -> None:
+        """Expands debounce=delay: the job is unique and delayed, and a new push replaces it."""
         if other := self.fixed.keys() & {"delay", "on_duplicate"}:
             raise ValueError(f"debounce: cannot be combined with {min(other)}, which it sets")
         try:
@@ -80,51 +84,62 @@ class DeclaredPush:
         encode_default: Callable[[str, Any], Any],
         overrides: dict[str, Any],
     ) -> dict[str, Any]:
-        """Returns the options for a call with these stored arguments. `overrides` prevail."""
+        """Returns the options for a call. `overrides`, the call's own options, prevail.
+
+        `arguments` are already encoded for the payload. If the call omits an argument that an
+        option needs, encode_default(name, default) encodes the parameter's default likewise.
+        """
 
         def value_of(name: str) -> Any:
+            if name in arguments:
+                return arguments[name]
             parameter = self._parameters.get(name)
-            if name in arguments or parameter is None or parameter.default is Parameter.empty:
-                return arguments.get(name)
-            return None if parameter.default is None else encode_default(name, parameter.default)
-
-        def reject_secret(option: str, value: Any) -> Any:
-            if CIPHERTEXT.search(repr(value)):
-                raise ValueError(
-                    f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '
-                    "ciphertext differs each time; name another parameter"
-                )
-            return value
-
-        def key(option: str, name: str) -> Any:
-            value = reject_secret(option, value_of(name))
-            if isinstance(value, bool) or not isinstance(value, (str, int)):
-                raise ValueError(
-                    f'{option}: the argument "{name}" of the task "{self._task}" must be '
-                    f"a string or an integer, got {value!r:.100}"
-                )
-            return value
+            default = parameter.default if parameter else None
+            if default is None or default is Parameter.empty:
+                return None
+            return encode_default(name, default)
 
         options = {**self.fixed, **overrides}
         if "at" in overrides and "delay" not in overrides:
-            options.pop("delay", None)
+            options.pop("delay", None)  # the call's time replaces the task's delay
         if self._unique and "unique" not in options:
             if self._unique is True:
-                value = _digest(reject_secret("unique", arguments))
+                key = _digest(self._reject_secret("unique", arguments))
             else:
-                value = key("unique", self._unique)
-            options["unique"] = f"{self._task}:{value}"
+                key = self._key_text("unique", self._unique, value_of(self._unique))
+            options["unique"] = f"{self._task}:{key}"
         if self._group is not None and "group" not in options:
-            options["group"] = f"{self._group}:{key('group', self._group)}"
+            key = self._key_text("group", self._group, value_of(self._group))
+            options["group"] = f"{self._group}:{key}"
         if self._tags and "tags" not in options:
-            tags = [
-                _PLACEHOLDER.sub(
-                    lambda match: _tag_text(reject_secret("tags", value_of(match[1]))), tag
-                )
-                for tag in self._tags
-            ]
-            options["tags"] = list(filter(None, map(_storable_tag, tags)))
+            options["tags"] = self._fill_in_tags(value_of)
         return options
+
+    def _key_text(self, option: str, name: str, value: Any) -> str:
+        """Returns the value of the argument `name` as a part of a unique key or a group."""
+        self._reject_secret(option, value)
+        if isinstance(value, bool) or not isinstance(value, (str, int)):
+            raise ValueError(
+                f'{option}: the argument "{name}" of the task "{self._task}" must be '
+                f"a string or an integer, got {value!r:.100}"
+            )
+        return f"{value}"
+
+    def _fill_in_tags(self, value_of: Callable[[str], Any]) -> list[str]:
+        def replacement(placeholder: re.Match[str]) -> str:
+            return _tag_text(self._reject_secret("tags", value_of(placeholder[1])))
+
+        tags = [_storable_tag(_PLACEHOLDER.sub(replacement, tag)) for tag in self._tags]
+        return [tag for tag in tags if tag]
+
+    def _reject_secret(self, option: str, value: Any) -> Any:
+        """Returns the value, unless it contains a Secret (an encrypted string) at any depth."""
+        if CIPHERTEXT.search(repr(value)):
+            raise ValueError(
+                f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '
+                "ciphertext differs each time; name another parameter"
+            )
+        return value
 
 
 def _storable_tag(tag: str) -> str:

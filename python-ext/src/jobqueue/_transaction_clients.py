@@ -30,6 +30,7 @@ class State(enum.IntEnum):
 def _state(in_transaction: bool, autocommit: bool) -> State:
     if not in_transaction:
         return State.IDLE
+    # With autocommit, a client never begins a transaction, so the application must have.
     return State.EXPLICIT if autocommit else State.IMPLICIT
 
 
@@ -145,7 +146,7 @@ class PyMySQLClient(Client):
                 self.db.close()
             except self.db.Error:  # the application has closed it, so it is not lost
                 return
-        self.db.ping(reconnect=False)
+        self.db.ping(reconnect=False)  # raises for a lost connection
 
 
 class MySQLdbClient(Client):
@@ -188,10 +189,10 @@ class SessionClient(Client):
             is_bound = is_instance_of(session.bind, "sqlalchemy.engine", "Connection")
             return _state(is_bound and session.bind.in_transaction(), autocommit=False)
         origin = getattr(transaction, "origin", None)  # since SQLAlchemy 2.0
-        began = (
+        called_begin = (
             origin and origin.name == "BEGIN" and transaction not in SessionClient._had_savepoint
         )
-        return State.EXPLICIT if began or session.in_nested_transaction() else State.IMPLICIT
+        return State.EXPLICIT if called_begin or session.in_nested_transaction() else State.IMPLICIT
 
     def roll_back(self) -> Any:
         return self._roll_back(self.db)
@@ -257,7 +258,7 @@ class DjangoClient(Client):
             atomic.__exit__(UncommittedTransaction, None, None)
         try:
             if self.state() is State.EXPLICIT and (driver := self._driver()):
-                driver.roll_back()
+                driver.roll_back()  # a raw BEGIN, which Django's rollback() may not end
             self.db.rollback()
         except Exception:  # Django reconnects
             self.db.close()

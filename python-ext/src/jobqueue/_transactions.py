@@ -93,9 +93,7 @@ class Transactions:
         if issubclass(cls, SessionClient):
             SessionClient.watch_savepoints()
         key, registered = id(db), self.registered
-        if (
-            cls is SqliteClient
-        ):  # does not support weak references, so it is kept until it is closed
+        if cls is SqliteClient:  # allows no weak references, so it is kept until it is closed
             registered[key] = cls, lambda: db
         else:
             registered[key] = cls, weakref.ref(db, lambda _: registered.pop(key, None))
@@ -104,7 +102,7 @@ class Transactions:
 
     def _clients(self) -> Iterator[Client]:
         """Yields the connections that can be checked now, and forgets those that are gone."""
-        if self.concurrent_jobs <= 1:
+        if self.concurrent_jobs <= 1:  # otherwise another job may be using them
             for key, (cls, reference) in list(self.registered.items()):
                 client = cls(reference())
                 if client.db is None or (isinstance(client, SqliteClient) and client.is_closed()):

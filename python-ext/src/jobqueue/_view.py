@@ -98,7 +98,8 @@ class View:
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         return self.native()._signal(id, name, value, key)
 
-    # These methods of Queue rely only on those above, and on _thread().call().
+    # These functions of Queue run with a View as `self`. They push only through the four methods
+    # above, which the async ones run through self._thread().call().
     push_many: Any = Queue.push_many
     batch: Any = Queue.batch
     chain: Any = Queue.chain
@@ -131,12 +132,13 @@ class View:
         task_ended: Future[None] = Future()
 
         def forward(sql: str, parameters: Parameters) -> Any:
+            """Runs in the thread, and blocks until the loop below has executed the statement."""
             reply: Future[Any] = Future()
             loop.call_soon_threadsafe(requests.put_nowait, (sql, parameters, reply))
             wait([reply, task_ended], return_when=FIRST_COMPLETED)
             return reply.result(timeout=0)  # raises if the task was cancelled before it replied
 
-        def run() -> None:
+        def run_in_thread() -> None:
             _forward.set(forward)
             try:
                 outcome.set_result(function())
@@ -146,7 +148,10 @@ class View:
                 loop.call_soon_threadsafe(requests.put_nowait, None)
 
         context = contextvars.copy_context()
-        threading.Thread(target=context.run, args=(run,), name="jobqueue-view", daemon=True).start()
+        threading.Thread(
+            target=context.run, args=(run_in_thread,), name="jobqueue-view", daemon=True
+        ).start()
+
         try:
             while request := await requests.get():
                 sql, parameters, reply = request

@@ -3,12 +3,13 @@
  * The private methods of Job behind job.step(). A step is a named part of a handler whose outcome
  * is stored, so that a later run of the job does not repeat it.
  *
- * For job.step("charge", f), jobqueue/steps.py calls _step_begin(), and runs f only if the step's
+ * For job.step("charge", f), the Python code calls _step_begin(), and runs f only if the step's
  * state is "running". It then calls _step_done() or _step_failed() with the step's handle, a number
  * that _step_begin() has returned.
  *
- * STEP_CALL(self, step, result, call) makes the library call with the job locked, and sets `result`
- * to `step` as a Python tuple.
+ * Each library call writes the step's new state to a jobq_step. STEP_CALL(self, step, result, call)
+ * makes the call with the job locked, and sets `result` to that state as a Python tuple (Outcome in
+ * jobqueue/_steps/outcome.py). After an error, `result` stays NULL.
  */
 #include "classes/step_call.h"
 #include "codec/codec.h"
@@ -69,7 +70,8 @@ PyObject *core_job_step_done(core_job *self, PyObject *args)
     return store_value(self, args, "result", jobq_job_step_done);
 }
 
-/* _step_done_without_result(handle, reason as bytes) */
+/* _step_done_without_result(handle, reason as bytes) is for a function that has succeeded, but
+ * whose result cannot be stored, for example because it is too large. */
 PyObject *core_job_step_done_without_result(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
@@ -83,7 +85,8 @@ PyObject *core_job_step_done_without_result(core_job *self, PyObject *args)
 }
 
 /* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) stores
- * the exception of a step's function. A final failure is not retried. */
+ * the exception of a step's function. `code` is its attribute code or errno, or None. A final
+ * failure is not retried. */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
@@ -114,7 +117,8 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
 }
 
 /* _steps_caught(tuple of handles) says that the handler runs steps concurrently, and that it has
- * caught the failures of these steps. */
+ * caught the failures of these steps. When a failed job is retried, only the steps with uncaught
+ * failures run again. The library can infer which those are only if steps run in sequence. */
 PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
 {
     if (!core_job_lock(self)) {

@@ -5,6 +5,9 @@
  *
  * A worker runs jobs in a pool of child processes, or inline in the calling process. Most methods
  * here only wrap the library function of the same name in jobqueue/sys/worker.h.
+ *
+ * A worker has two Queues: `app_queue`, which the application passed to it, and `queue`, which it
+ * uses itself. CORE_CALL and CORE_RUN make a library call with the given Queue locked.
  */
 #include "classes/worker.h"
 
@@ -32,7 +35,7 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
     if (!core_check(self->state, rc)) {
         return false;
     }
-    jobq_worker_set_failure_hooks(self->worker, true);
+    jobq_worker_set_failure_hooks(self->worker, /* runs_hooks */ true);
     return core_worker_install_hooks(self);
 }
 
@@ -50,7 +53,7 @@ static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
     core_queue *previous = self->queue;
     self->queue = queue;
     jobq_worker_set_queue(self->worker, queue->queue);
-    self->state->testers += is_tested == Py_True ? 1 : -1;
+    self->state->testers += is_tested == Py_True ? 1 : -1; /* above 0, real stores refuse pushes */
     Py_DECREF((PyObject *)previous);
     Py_RETURN_NONE;
 }
@@ -185,10 +188,11 @@ static PyObject *worker_listen(core_worker *self, PyObject *event)
     return name ? core_none_or_raise(self->state, jobq_worker_listen(self->worker, name)) : NULL;
 }
 
-static bool has_name(void *names, const char *name)
+/* The library calls this for the classes listed in dont_retry and retry_on. */
+static bool is_class_of_exception(void *class_names, const char *name)
 {
     PyObject *key = PyErr_Occurred() ? NULL : core_str_or_none(name);
-    const bool found = key && PySet_Contains(names, key) == 1;
+    const bool found = key && PySet_Contains(class_names, key) == 1;
     Py_XDECREF(key);
     return found;
 }
@@ -206,11 +210,12 @@ static PyObject *worker_may_retry(core_worker *self, PyObject *args)
         !core_job_check_not_ended(job)) {
         return NULL;
     }
-    const bool retries = jobq_worker_may_retry(self->worker, job->job, has_name, names, requested);
+    const bool retries =
+        jobq_worker_may_retry(self->worker, job->job, is_class_of_exception, names, requested);
     return PyErr_Occurred() ? NULL : PyBool_FromLong(retries);
 }
 
-/* ---- control and status ---------------------------------------------------------------------- */
+/* ---- control --------------------------------------------------------------------------------- */
 
 /* Asks the worker to replace this child process. If the child dies before the job ends, the job's
  * error includes `reason`. */
@@ -229,16 +234,11 @@ static PyObject *worker_abandon_connection(core_worker *self, PyObject *Py_UNUSE
     Py_RETURN_NONE;
 }
 
+/* Restores the library's signal handlers, which a job may have replaced. */
 static PyObject *worker_reset_signals(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_reset_signals(self->worker);
     Py_RETURN_NONE;
-}
-
-/* Returns whether application code is running through call(). */
-static PyObject *worker_is_in_call(core_worker *self, PyObject *Py_UNUSED(args))
-{
-    return PyBool_FromLong(self->state->interruptible_depth > 0);
 }
 
 /* Called when a listener of `looping` (the event before each job) returns False. Keeps this process
@@ -257,6 +257,28 @@ static PyObject *worker_back_off(core_worker *self, PyObject *cause)
     return text ? PyBool_FromLong(jobq_worker_back_off(self->worker, text)) : NULL;
 }
 
+/* Lets the running job of an inline worker continue without a timeout. */
+static PyObject *worker_remove_timeout(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_remove_timeout(self->worker);
+    Py_RETURN_NONE;
+}
+
+/* Announces that this child is about to exit. Returns whether a job was interrupted in it. */
+static PyObject *worker_begin_exit(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_begin_exit(self->worker));
+}
+
+/* ---- status ---------------------------------------------------------------------------------- */
+
+/* Returns whether application code is running through call(). */
+static PyObject *worker_is_in_call(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(self->state->interruptible_depth > 0);
+}
+
+/* Returns whether the worker has started and accepts jobs. */
 static PyObject *worker_ready(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
@@ -296,6 +318,7 @@ static PyObject *worker_stop_summary(core_worker *self, PyObject *Py_UNUSED(args
                          (long long)jobq_worker_jobs_run(self->worker));
 }
 
+/* Returns the Unix signal that asked the worker to stop, or 0. */
 static PyObject *worker_stop_signal(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyLong_FromLong(jobq_worker_stop_signal(self->worker));
@@ -312,22 +335,10 @@ static PyObject *worker_name(core_worker *self, PyObject *Py_UNUSED(args))
     return core_str_or_none(jobq_worker_name(self->worker));
 }
 
-static PyObject *worker_remove_timeout(core_worker *self, PyObject *Py_UNUSED(args))
-{
-    jobq_worker_remove_timeout(self->worker);
-    Py_RETURN_NONE;
-}
-
 /* Returns whether a job was interrupted in this process, which therefore cannot be reused. */
 static PyObject *worker_needs_restart(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_interrupted(self->worker));
-}
-
-/* Announces that this child is about to exit. Returns whether a job was interrupted in it. */
-static PyObject *worker_begin_exit(core_worker *self, PyObject *Py_UNUSED(args))
-{
-    return PyBool_FromLong(jobq_worker_begin_exit(self->worker));
 }
 
 /* Returns whether this process is a child that loads the application itself (preload=False). */
@@ -345,49 +356,60 @@ static PyObject *worker_fd(core_worker *self, PyObject *Py_UNUSED(args))
 /* ---- the type -------------------------------------------------------------------------------- */
 
 static PyMethodDef methods[] = {
-    {"handle", METHOD(worker_handle), METH_VARARGS, NULL},
-    {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
+    /* Setup */
+    {"configure", METHOD(core_worker_configure), METH_O, NULL},
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
-    {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
-    {"configure", METHOD(core_worker_configure), METH_O, NULL},
+    {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
+    {"set_master_timer", METHOD(core_worker_set_master_timer), METH_O, NULL},
+    {"set_trace_source", METHOD(core_worker_set_trace_source), METH_VARARGS, NULL},
     {"set_tested", METHOD(worker_set_tested), METH_O, NULL},
-    {"listen", METHOD(worker_listen), METH_O, NULL},
+
+    /* Handlers */
+    {"handle", METHOD(worker_handle), METH_VARARGS, NULL},
+    {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
+    {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
     {"missing_handler_outcome", METHOD(worker_missing_handler_outcome), METH_O, NULL},
+    {"listen", METHOD(worker_listen), METH_O, NULL},
     {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
+
+    /* The worker's loop, in the order of use */
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
     {"next", METHOD(core_worker_next), METH_NOARGS, NULL},
     {"poll", METHOD(core_worker_poll), METH_NOARGS, NULL},
-    {"fd", METHOD(worker_fd), METH_NOARGS, NULL},
     {"mark_concurrent", METHOD(core_worker_mark_concurrent), METH_NOARGS, NULL},
-    {"poll_interrupt", METHOD(core_worker_poll_interrupt), METH_VARARGS, NULL},
     {"call", METHOD(core_worker_call), METH_FASTCALL, NULL},
-    {"set_cancel_callback", METHOD(core_worker_set_cancel_callback), METH_O, NULL},
-    {"set_trace_source", METHOD(core_worker_set_trace_source), METH_VARARGS, NULL},
     {"settle", METHOD(core_worker_settle), METH_VARARGS, NULL},
-    {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},
-    {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},
     {"finish", METHOD(core_worker_finish), METH_NOARGS, NULL},
-    {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
-    {"reset_signals", METHOD(worker_reset_signals), METH_NOARGS, NULL},
-    {"is_in_call", METHOD(worker_is_in_call), METH_NOARGS, NULL},
-    {"abandon_connection", METHOD(worker_abandon_connection), METH_NOARGS, NULL},
-    {"retire", METHOD(worker_retire), METH_O, NULL},
-    {"back_off", METHOD(worker_back_off), METH_O, NULL},
-    {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
+
+    /* Timeouts and forced stops of a job */
+    {"set_cancel_callback", METHOD(core_worker_set_cancel_callback), METH_O, NULL},
     {"received_interrupt", METHOD(core_worker_received_interrupt), METH_NOARGS, NULL},
-    {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
+    {"poll_interrupt", METHOD(core_worker_poll_interrupt), METH_VARARGS, NULL},
+
+    /* Control */
+    {"stop", METHOD(core_worker_stop), METH_NOARGS, NULL},
+    {"restart", METHOD(core_worker_restart), METH_NOARGS, NULL},
+    {"retire", METHOD(worker_retire), METH_O, NULL},
+    {"abandon_connection", METHOD(worker_abandon_connection), METH_NOARGS, NULL},
+    {"reset_signals", METHOD(worker_reset_signals), METH_NOARGS, NULL},
+    {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
+    {"back_off", METHOD(worker_back_off), METH_O, NULL},
+    {"remove_timeout", METHOD(worker_remove_timeout), METH_NOARGS, NULL},
+    {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},
+
+    /* Status */
+    {"is_in_call", METHOD(worker_is_in_call), METH_NOARGS, NULL},
+    {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
+    {"id", METHOD(worker_id), METH_NOARGS, NULL},
+    {"counters", METHOD(worker_counters), METH_NOARGS, NULL},
     {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
     {"stop_signal", METHOD(worker_stop_signal), METH_NOARGS, NULL},
     {"is_replaced", METHOD(worker_is_replaced), METH_NOARGS, NULL},
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
-    {"remove_timeout", METHOD(worker_remove_timeout), METH_NOARGS, NULL},
-    {"set_master_timer", METHOD(core_worker_set_master_timer), METH_O, NULL},
-    {"stop", METHOD(core_worker_stop), METH_NOARGS, NULL},
-    {"restart", METHOD(core_worker_restart), METH_NOARGS, NULL},
-    {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
-    {"id", METHOD(worker_id), METH_NOARGS, NULL},
-    {"counters", METHOD(worker_counters), METH_NOARGS, NULL},
+    {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
+    {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},
+    {"fd", METHOD(worker_fd), METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes a MessagePack payload to Python values, one token of the library's reader at a time, and
- * converts datetimes in both directions.
+ * Decodes a MessagePack payload to Python values, one token of the library's reader at a time.
+ * Also converts between datetime and Unix time, for the encoder and for options too.
  */
 #include "codec/codec.h"
 
@@ -87,7 +87,7 @@ static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
     PyObject *time;
     if (stored->offset == 0 && stored->zone_n == 0) {
         time = make_time(decoder->state, stored->seconds, stored->nanoseconds / 1000);
-    } else {
+    } else { /* CORE_IN_ZONE is the Python helper in_zone() */
         time =
             PyObject_CallFunction(core_imported(decoder->state, CORE_IN_ZONE), "LIis#",
                                   (long long)stored->seconds, stored->nanoseconds, stored->offset,
@@ -159,7 +159,8 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
         decoder.invalid = true;
         core_raise_last(state);
     }
-    if (state->reader) {
+
+    if (state->reader) { /* a nested call has cached its own reader meanwhile */
         jobq_reader_free(decoder.reader);
     } else {
         state->reader = decoder.reader;

@@ -11,7 +11,8 @@
  */
 #include "codec/codec.h"
 
-/* The path to the current value: a linked list on the stack, formatted only for errors. */
+/* The path to the current value: a linked list on the stack, formatted only for errors. For
+ * payload.ids[2], it is {index 2} -> {key "ids"} -> {the root, which has no parent}. */
 typedef struct value_path {
     const struct value_path *parent;
     PyObject *container; /* the enclosing value, for cycle detection */
@@ -198,7 +199,7 @@ static bool write_sequence(encoder *enc, PyObject *value, const value_path *path
 
 static bool write_key(encoder *enc, PyObject *key, const value_path *path)
 {
-    if (PyUnicode_CheckExact(key)) {
+    if (PyUnicode_CheckExact(key)) { /* the common case skips the slower test for Enum */
         return write_str(enc, key, path);
     }
     if (is_enum(enc, key)) {
@@ -245,11 +246,11 @@ static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *val
     return ok;
 }
 
-/* Writes the plain dict `value`. `source` is the application's object, by which cycles are
- * detected: `value` itself, or the dataclass or other object that it was copied from. */
-static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const value_path *path)
+/* Writes a plain dict. `source` is the application's object, by which cycles are
+ * detected: `dict` itself, or the dataclass or other object that it was copied from. */
+static bool write_dict(encoder *enc, PyObject *dict, PyObject *source, const value_path *path)
 {
-    const Py_ssize_t n = PyDict_Size(value);
+    const Py_ssize_t n = PyDict_Size(dict);
     Py_ssize_t position = 0, written = 0;
     PyObject *key, *item;
     if (n < 0 || !check_nesting(enc, source, path) ||
@@ -257,15 +258,15 @@ static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const va
         return false;
     }
 
-    while (written < n && PyDict_Next(value, &position, &key, &item)) {
+    while (written < n && PyDict_Next(dict, &position, &key, &item)) {
         const value_path inner = {
             .parent = path, .container = source, .key = key, .depth = path->depth + 1};
-        if (!write_pair(enc, value, key, item, &inner)) {
+        if (!write_pair(enc, dict, key, item, &inner)) {
             return false;
         }
         written++;
     }
-    if (written < n || PyDict_Size(value) != n) {
+    if (written < n || PyDict_Size(dict) != n) {
         return reject_value(enc, path, "the dict changed during serialization");
     }
     return true;

@@ -5,7 +5,7 @@
  * A worker runs either inline, in the calling process, or as a master process that forks a pool of
  * children. The master holds the GIL (Python's global lock) only around forks and callbacks, so
  * that the application's other threads keep running. PyEval_RestoreThread() takes the GIL, and
- * PyEval_SaveThread() releases it again.
+ * PyEval_SaveThread() releases it again. Without the GIL, `saved_thread` keeps Python's state.
  */
 #include "classes/worker.h"
 
@@ -41,7 +41,8 @@ static int64_t run_master_timer(void *user_data)
 }
 
 /* Runs before the first fork. If the application has a database connection open, which children
- * must not share, writes the name of its library (such as "psycopg") to `client`. */
+ * must not share, writes the name of its library (such as "psycopg") to `client`. The worker then
+ * refuses to start, or lets each child load the application itself. */
 static void prepare_pool(void *user_data, char *client, size_t size)
 {
     core_worker *self = user_data;
@@ -60,12 +61,12 @@ static void prepare_pool(void *user_data, char *client, size_t size)
     self->saved_thread = PyEval_SaveThread();
 }
 
-/* In the master, jobq_worker_start() returns only when the pool ends, so the first fork marks the
- * end of startup. */
+/* These three do what os.fork() does around a fork. The GIL is held across it. */
 static void before_fork(void *user_data)
 {
     core_worker *self = user_data;
     PyEval_RestoreThread(self->saved_thread);
+    /* The master stays in jobq_worker_start() until the pool ends, so startup ends here. */
     core_worker_finish_startup(self);
     PyOS_BeforeFork();
 }

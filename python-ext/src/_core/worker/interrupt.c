@@ -14,6 +14,8 @@
 
 #include <unistd.h>
 
+/* ---- delivering an interrupt ----------------------------------------------------------------- */
+
 /* Returns the running job's pending JOBQ_INTERRUPT_*, which the library reports only once, or -1
  * after raising.
  *
@@ -65,48 +67,10 @@ PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
-/* A callable with one argument, prepared for many calls of the form call(self, argument). */
-typedef struct {
-    PyCFunction call;
-    PyObject *self;
-} prepared_call;
-
-static PyObject *call_through_interpreter(PyObject *callable, PyObject *argument)
-{
-    return PyObject_CallFunctionObjArgs(callable, argument, NULL);
-}
-
-/* If the callable is implemented in C, calling its C function saves the interpreter's overhead. */
-static prepared_call prepare_call(PyObject *callable)
-{
-    if (PyCFunction_CheckExact(callable) && PyCFunction_GetFlags(callable) == METH_O) {
-        return (prepared_call){PyCFunction_GetFunction(callable), PyCFunction_GetSelf(callable)};
-    }
-    return (prepared_call){call_through_interpreter, callable};
-}
-
-/* has_signal_handlers(signal, handler, signal, handler, ...) returns whether each signal still has
- * that Python handler. A job that replaced the handler of SIGURG, for example, would disable the
- * interrupts of later jobs, so the worker restores changed handlers. This must be fast, because it
- * checks about 60 signals for every job. */
-PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
-{
-    const prepared_call getsignal =
-        prepare_call(core_imported(core_state_of(module), CORE_GETSIGNAL));
-    for (Py_ssize_t i = 1; i < count; i += 2) {
-        PyObject *signal_number = args[i - 1], *expected = args[i];
-        PyObject *current = getsignal.call(getsignal.self, signal_number);
-        if (current != expected) {
-            Py_XDECREF(current);
-            return PyErr_Occurred() ? NULL : Py_NewRef(Py_False);
-        }
-        Py_DECREF(current);
-    }
-    Py_RETURN_TRUE;
-}
+/* ---- calling application code ---------------------------------------------------------------- */
 
 /* Exits a process that the application forked, so that it cannot continue as a worker. */
-static PyObject *exit_forked_process(core_state *state, PyObject *exception)
+static void exit_forked_process(core_state *state, PyObject *exception)
 {
     PyObject *unused = PyObject_CallFunctionObjArgs(core_imported(state, CORE_EXIT_FORK),
                                                     exception ? exception : Py_None, NULL);
@@ -151,6 +115,8 @@ PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable)
     Py_RETURN_NONE;
 }
 
+/* ---- asking about interrupts ----------------------------------------------------------------- */
+
 /* Returns the exception for an interrupt without leaving it raised, or None if there is no
  * interrupt. */
 static PyObject *interrupt_exception(core_state *state, int kind, jobq_job *job)
@@ -185,4 +151,46 @@ PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args)
         job->interrupt = kind;
     }
     return interrupt_exception(self->state, kind, job->job);
+}
+
+/* ---- noticing that a job has replaced a signal handler --------------------------------------- */
+
+/* A callable with one argument, prepared for many calls of the form call(self, argument). */
+typedef struct {
+    PyCFunction call;
+    PyObject *self;
+} prepared_call;
+
+static PyObject *call_through_interpreter(PyObject *callable, PyObject *argument)
+{
+    return PyObject_CallFunctionObjArgs(callable, argument, NULL);
+}
+
+/* If the callable is implemented in C, calling its C function saves the interpreter's overhead. */
+static prepared_call prepare_call(PyObject *callable)
+{
+    if (PyCFunction_CheckExact(callable) && PyCFunction_GetFlags(callable) == METH_O) {
+        return (prepared_call){PyCFunction_GetFunction(callable), PyCFunction_GetSelf(callable)};
+    }
+    return (prepared_call){call_through_interpreter, callable};
+}
+
+/* has_signal_handlers(signal, handler, signal, handler, ...) returns whether each signal still has
+ * that Python handler. A job that replaced the handler of SIGURG, for example, would disable the
+ * interrupts of later jobs, so the worker restores changed handlers. This must be fast, because it
+ * checks about 60 signals for every job. */
+PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
+{
+    const prepared_call getsignal =
+        prepare_call(core_imported(core_state_of(module), CORE_GETSIGNAL));
+    for (Py_ssize_t i = 0; i + 1 < count; i += 2) {
+        PyObject *signal_number = args[i], *expected = args[i + 1];
+        PyObject *current = getsignal.call(getsignal.self, signal_number);
+        if (current != expected) {
+            Py_XDECREF(current);
+            return PyErr_Occurred() ? NULL : Py_NewRef(Py_False);
+        }
+        Py_DECREF(current);
+    }
+    Py_RETURN_TRUE;
 }

@@ -5,6 +5,9 @@
  * stop. After running a job, Python settles it, which records its outcome.
  *
  * The loop runs in a child process of the worker, or inline in the application's own process.
+ *
+ * self->job is the Python Job of the current step, which the next step invalidates.
+ * self->state->job is the library's job that a timeout would interrupt (interrupt.c).
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -63,14 +66,17 @@ static PyObject *begin_event_step(core_worker *self, const jobq_event *event)
                          source ? self->job : Py_None, queue, (Py_ssize_t)n, event_data(event));
 }
 
-/* Makes `job` the current job, which a timeout or a stop can interrupt. Returns (STEP_JOB, Job,
- * handler index or -1, decoding error or None). A failure hook runs as an internal job of its own:
- * (STEP_HOOK, that Job, handler index or -1, the dead job's JobInfo). */
+/* Makes `job` the current job, which a timeout or a stop can interrupt. A failure hook runs as an
+ * internal job of its own. The result ends with a `detail` that depends on the step:
+ *
+ *     (STEP_JOB,  Job,              handler index or -1, the payload's decoding error or None)
+ *     (STEP_HOOK, the internal Job, handler index or -1, the dead job's JobInfo or None)
+ */
 static PyObject *begin_job_step(core_worker *self, int step, jobq_job *job)
 {
     PyObject *detail = NULL;
-    self->job =
-        core_job_make(self->queue, job, CORE_JOB_HANDLER, step == JOBQ_STEP_JOB ? &detail : NULL);
+    PyObject **decode_error_out = step == JOBQ_STEP_JOB ? &detail : NULL; /* NULL skips decoding */
+    self->job = core_job_make(self->queue, job, CORE_JOB_HANDLER, decode_error_out);
     if (!self->job) {
         return NULL;
     }
@@ -78,6 +84,8 @@ static PyObject *begin_job_step(core_worker *self, int step, jobq_job *job)
         const jobq_info *dead = jobq_worker_dead_job(self->worker);
         detail = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
     }
+
+    /* Inline, other threads may use the same Queue, so calls for the job must lock it. */
     ((core_job *)self->job)->needs_lock = !self->is_child;
     self->state->job = job;
     self->state->job_queue = self->is_child ? NULL : self->queue;
@@ -139,7 +147,7 @@ PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *Py_UNUSED(arg
     if (self->job) {
         core_job *job = (core_job *)self->job;
         job->concurrent = true;
-        job->lock = &job->own_lock;
+        job->lock = &job->own_lock; /* the library gives it a separate connection */
     }
     Py_CLEAR(self->job);
     self->state->job = NULL;
@@ -158,8 +166,8 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
         return NULL;
     }
 
-    /* WORKER_CALL takes no lock in a child process. If another thread may be making a store call
-     * for this job, the job's lock is needed to wait for that call. */
+    /* A thread that the handler started may still be in a database call for this job. Taking the
+     * job's lock waits for that call. WORKER_CALL would not, since it locks nothing in a child. */
     const bool may_be_in_store_call = job->used_store || job->concurrent;
     if (!may_be_in_store_call) {
         WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
@@ -180,7 +188,7 @@ PyObject *core_worker_finish(core_worker *self, PyObject *Py_UNUSED(args))
 {
     int code = -1;
     clear_current_job(self);
-    self->finishing = true;
+    self->finishing = true; /* stop() and restart() now do nothing */
     WORKER_CALL(self, code, jobq_worker_finish(self->worker));
     return core_check(self->state, code) ? PyLong_FromLong(code) : NULL;
 }

@@ -2,8 +2,10 @@
 """Builds the converter for a type annotation.
 
 A converter translates the values of one type to and from the plain values of a job's payload.
-Converters nest as annotations do: list[UUID | None] gives a Collection of a Union. A Scope is the
-function or class in which an annotation was written, with the values of its type variables.
+Converters nest as annotations do: list[UUID | None] gives a Collection of a Union.
+
+A Scope says where an annotation was written. For the field `item: T` of a Box[UUID], its `owner` is
+Box, and its `type_arguments` are {T: the converter of UUID}.
 """
 from __future__ import annotations
 
@@ -99,6 +101,7 @@ class _Builder:
         """Returns the converter for an annotation. `scope` resolves its strings and TypeVars."""
         if isinstance(annotation, (str, typing.ForwardRef)):
             text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
+            # The same text, such as "list[T]", can mean another type in another scope.
             key = (text, id(scope.owner), *scope.type_arguments.values())
             return self._cached_lazy(
                 key, text, lambda: self.build(scope.evaluate(annotation), scope)
@@ -112,6 +115,7 @@ class _Builder:
         if isinstance(annotation, TypeVar):
             if annotation in scope.type_arguments:
                 return typing.cast(Converter, scope.type_arguments[annotation])
+            # Without a type argument, accept whatever the TypeVar allows.
             return self._build_union(
                 annotation.__constraints__ or [annotation.__bound__ or Any], scope
             )
@@ -156,7 +160,10 @@ class _Builder:
             if base in _registered:
                 encode, decode = _registered[base]
                 return Functions(
-                    cls, object, to_stored=encode, from_stored=functools.partial(decode, cls)
+                    cls,
+                    stored_cls=object,
+                    to_stored=encode,
+                    from_stored=functools.partial(decode, cls),
                 )
         if cls in STANDARD:
             return STANDARD[cls]
@@ -195,9 +202,13 @@ class _Builder:
     def _build_generic(
         self, origin: Any, arguments: Any, scope: Scope, build: Callable[[Scope], Converter]
     ) -> Converter:
-        """Returns the converter of a class or alias that may have type arguments."""
+        """Returns the converter of a class or alias that may have type arguments.
+
+        For Box[UUID], `origin` is Box and `arguments` is (UUID,). build() gets the scope of Box.
+        """
         given = [self.build(argument, scope) for argument in arguments]
-        inner = Scope(origin, dict(zip(getattr(origin, "__parameters__", ()), given, strict=False)))
+        variables = getattr(origin, "__parameters__", ())
+        inner = Scope(origin, dict(zip(variables, given, strict=False)))
         return self._cached_lazy((origin, *given), origin.__name__, lambda: build(inner))
 
     def _build_alias(self, scope: Scope) -> Converter:
@@ -207,7 +218,10 @@ class _Builder:
             raise TypeError(f"cannot evaluate the alias {scope.owner.__name__}: {error}") from None
 
     def _base_scopes(self, scope: Scope) -> dict[type, Scope]:
-        """Returns the scopes of a class and its generic bases, such as Box[UUID]."""
+        """Returns the scopes of a class and its generic bases.
+
+        In `class IdBox(Box[UUID])`, the inherited field `item: T` needs a scope in which T is UUID.
+        """
         scopes = {scope.owner: scope}
         for cls in scope.owner.__mro__:
             for base in vars(cls).get("__orig_bases__", ()):
@@ -221,12 +235,14 @@ class _Builder:
     def _build_record(self, scope: Scope) -> Converter:
         """Returns the converter for the dataclass, NamedTuple or TypedDict in scope.owner."""
         cls = scope.owner
-        annotations, scopes = class_annotations(cls), self._base_scopes(scope)
+        annotations = class_annotations(cls)  # {field: (annotation, class that declares it)}
+        scopes = self._base_scopes(scope)
+        is_typed_dict = issubclass(cls, dict)
         if dataclasses.is_dataclass(cls):
             names = [field.name for field in dataclasses.fields(cls)]
         else:
             names = list(getattr(cls, "_fields", annotations))
-        if issubclass(cls, dict):  # a TypedDict
+        if is_typed_dict:
             required = {n for n in names if _is_required_key(n, annotations[n][0], scope)}
         else:
             required = _required_by_constructor(cls, names)
@@ -234,7 +250,7 @@ class _Builder:
         for name in names:
             annotation, owner = annotations.get(name, (Any, cls))
             fields[name] = self.build(annotation, scopes.get(owner, Scope(owner)))
-        return Record(cls.__name__, dict if issubclass(cls, dict) else cls, fields, required)
+        return Record(cls.__name__, dict if is_typed_dict else cls, fields, required)
 
 
 def _is_required_key(name: str, annotation: Any, scope: Scope) -> bool:

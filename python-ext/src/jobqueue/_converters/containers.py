@@ -4,6 +4,9 @@
 encode() returns the stored form, a plain list or dict, and decode() rebuilds the container. Each
 element has its own converter. PHP can push jobs too, so decode() also accepts what PHP produces.
 In a constructor, `cls` is the declared class, and `concrete` the one to build: list for Sequence.
+
+A value of the wrong type raises Mismatch. convert_at(key, convert, element) returns
+convert(element), and adds the key to the path that such an error reports.
 """
 from __future__ import annotations
 
@@ -39,6 +42,7 @@ class Collection(Converter):
         return self._concrete(self._convert(self._item.decode, value))
 
     def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
+        # Native types, such as int, are stored as they are, so checking their class is enough.
         if type(self._item) is Native and set(map(type, items)) == {self._item.cls}:
             return list(items)  # avoids two calls for each element of a long list of ids
         return [convert_at(index, convert, item) for index, item in enumerate(items)]

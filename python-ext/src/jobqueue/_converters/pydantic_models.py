@@ -4,6 +4,9 @@
 If `role` has a default, User(name="Ann") is stored as:
 
     {"name": "Ann", "role": "guest", "$py:unset": ["role"]}
+
+A RootModel wraps a single value, such as a list, and is stored as that value. The attribute
+__pydantic_root_model__ is True for those, False for other models, and missing in other classes.
 """
 from __future__ import annotations
 
@@ -105,9 +108,10 @@ def _model_fields(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any,
     For a user with a nested address, one item is (("address", "zip"), user.address, "zip").
     """
     items: Iterable[tuple[Any, Any]] = ()
-    if getattr(type(value), "__pydantic_root_model__", False):  # a RootModel
+    is_root_model = getattr(type(value), "__pydantic_root_model__", None)
+    if is_root_model:
         yield from _model_fields(value.root, path)
-    elif hasattr(type(value), "__pydantic_root_model__"):  # any other model
+    elif is_root_model is not None:  # any other model, which iterates as (name, value)
         items = list(value)
         yield from (((*path, name), value, name) for name, _ in items)
     elif dataclasses.is_dataclass(type(value)):

@@ -32,7 +32,7 @@ class Native(Converter):
             return value
         if isinstance(value, Enum) and isinstance(value, self.cls):
             return self.encode(value.value)
-        if isinstance(value, self.cls) and not isinstance(value, bool):
+        if isinstance(value, self.cls) and not isinstance(value, bool):  # True must not pass as int
             return value
         if self.cls is float and type(value) is int and abs(value) <= 2**53:  # exact as a float
             return float(value)
@@ -43,7 +43,7 @@ class Native(Converter):
             return value
         if self.cls is bytes and type(value) is str:  # PHP pushes valid UTF-8 as a string
             return value.encode()
-        return self.encode(value)
+        return self.encode(value)  # the other rules, such as int to float, apply both ways
 
 
 class Functions(Converter):
@@ -99,7 +99,8 @@ class DateTime(Converter):
 class FilePath(Converter):
     """A path of pathlib, stored as a string."""
 
-    # No class matches, so a Union tries this member last and a string stays one in `Path | str`.
+    # A union first tries the members whose stored_cls matches a stored value. An empty tuple never
+    # matches, so in `Path | str`, a plain string is decoded as a str.
     stored_cls = ()
 
     def __init__(self, cls: type[PurePath]) -> None:

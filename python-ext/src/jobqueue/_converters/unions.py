@@ -29,7 +29,7 @@ def _memoized(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     def convert_once(union: Any, value: Any) -> Any:
         if not isinstance(value, (dict, list, tuple)):
             return convert(union, value)
-        if (results := _union_cache.get(None)) is None:
+        if (results := _union_cache.get(None)) is None:  # this is the outermost union
             token = _union_cache.set({})
             try:
                 return convert(union, value)
@@ -71,6 +71,7 @@ class Union(Converter):
             while isinstance(member, Lazy):
                 member = member.target
             members += member._members if isinstance(member, Union) else [member]
+        # Here and below, the key is False for the members that go first. Ties keep their order.
         return sorted(members, key=lambda member: member.cls is not NoneType)
 
     @_memoized
@@ -89,14 +90,15 @@ class Union(Converter):
 
     def decode(self, value: Any) -> Any:
         if member := self._tagged_member(value):
-            return member.decode(*value.values())
+            (untagged,) = value.values()
+            return member.decode(untagged)
         result, ignored = self._decode_closest(value)
         note_ignored_fields(ignored)
         return result
 
     @_memoized
     def _decode_closest(self, value: Any) -> Any:
-        """Returns decode_with_ignored() of the first member that ignores the fewest fields.
+        """Returns (result, ignored fields) from the first member that ignores the fewest fields.
 
         In `Point2D | Point3D`, both can decode {x, y, z}, but Point2D would ignore z.
         """
@@ -120,9 +122,12 @@ class Union(Converter):
         return sorted(self._members, key=lambda member: not isinstance(stored, member.stored_cls))
 
     def _tagged_member(self, stored: Any) -> Converter | None:
-        """Returns the member that a tagged value selects."""
-        tagged = TAGGED.get(next(iter(stored))) if is_tagged(stored) else None
-        return tagged if tagged in self._members else None
+        """Returns the member that a tagged value selects. TAGGED maps each tag to a converter."""
+        if not is_tagged(stored):
+            return None
+        tag = next(iter(stored))
+        converter = TAGGED.get(tag)
+        return converter if converter in self._members else None
 
     def _tag_if_ambiguous(self, chosen: Converter, value: Any, stored: Any) -> Any:
         """Adds a tag, or raises Mismatch, if decode() would give `stored` to another member."""

@@ -6,6 +6,9 @@
    undone (see jobqueue/steps.py). It stores what happened.
 3. Step._result_of() returns the stored result, or raises the stored failure.
 
+The library answers 1 and 2 with an Outcome. Its state is "running" or "undo" if that function must
+be called, and "done" or "failed" once the step has ended.
+
 Storing is a blocking call. The functions named "prepare" therefore return it as a function, which
 sync code calls directly and async code runs in a thread.
 """
@@ -65,11 +68,13 @@ class Step(Generic[C]):
         is_async: bool,
         decode_children: Callable[[Any], Any] | None = None,
     ) -> None:
-        """A call of child jobs needs a Step only for its undo. It passes no `function`, but
-        `decode_children`, which turns the outcomes of the child jobs into Step.result.
+        """`function` is None for a step that runs other jobs (child_jobs.py) and has an undo.
+
+        `decode_children` then turns the outcomes of those jobs into Step.result for the undo.
         """
-        self.name, self.key, self.result, self.cursor = name, "", None, None
-        self._job, self._options, self._handle = job, options, -1  # _running() sets the handle
+        self.name, self._job, self._options = name, job, options
+        # _running() loads these. The handle is the step's number in the C library.
+        self.key, self.result, self.cursor, self._handle = "", None, None, -1
         self._function = function
         self._is_undoing = False
         # Converts the result to and from its stored form, by the function's return annotation.
@@ -86,7 +91,7 @@ class Step(Generic[C]):
 
         self._timeout = in_seconds(options.get("timeout")) or None
         # aexecute() times an async step itself, and cancels only that step. The worker's timeout
-        # would also end concurrent steps, so it is set later, as a fallback.
+        # would also end concurrent steps, so it is made longer, and is only a fallback.
         if is_async and self._timeout:
             self._options = {**options, "timeout": self._timeout + _CANCELLATION_GRACE}
 
@@ -138,12 +143,14 @@ class Step(Generic[C]):
             self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
 
-        # The function may not begin steps, so the asyncio tasks that it creates are not branches.
-        token, branch_token = enclosing_step.set(self), current_branch.set(None)
+        # The function may not begin steps. enclosing_step enforces that, and its asyncio tasks need
+        # no tracking as parallel branches of the handler.
+        step_token = enclosing_step.set(self)
+        branch_token = current_branch.set(None)
         try:
             yield function
         finally:
-            enclosing_step.reset(token)
+            enclosing_step.reset(step_token)
             current_branch.reset(branch_token)
 
     def _prepare_done(self, result: Any) -> Callable[[], Outcome]:
@@ -156,7 +163,7 @@ class Step(Generic[C]):
     def _result_of(self, outcome: Outcome) -> Any:
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
         if outcome.state == "done":
-            if outcome.error_message:
+            if outcome.error_message:  # the function succeeded, but its result was not stored
                 Run.of(self._job).unstored_result_message = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
