@@ -41,8 +41,10 @@ static void init_group(dead_group *group, const char *key, const jobq_info *job)
     copy_string(group->reason, sizeof(group->reason), jobq_info_text(job, JOBQ_INFO_REASON, NULL));
     group->died_at_ms = jobq_info_number(job, JOBQ_INFO_DIED_AT_MS);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
+        const size_t truncated_size = jobq__api_message_length(message) + 1; /* with the NUL */
+
         copy_string(group->error_class, sizeof(group->error_class), class_name);
-        copy_string(group->error_message, jobq__api_message_length(message) + 1, message);
+        copy_string(group->error_message, truncated_size, message);
     }
 }
 
@@ -98,13 +100,14 @@ static void write_group(jobq__json *json, const dead_group *group)
     jobq__json_close(json, '}');
 }
 
+/* Computes the reply, either during a request or on a background thread (background.c). */
 int jobq__api_write_dead_groups(jobq__request *request)
 {
     const jobq_filter filter = {.size = sizeof(filter),
                                 .state = "dead",
                                 .queue = jobq__request_string(request, "queue"),
                                 .reason = jobq__request_string(request, "reason")};
-    const jobq_scan_options options = jobq__api_scan_options(request, /* expected */ 0);
+    const jobq_scan_options options = jobq__api_scan_options(request, /* job count unknown */ 0);
     group_table *table = calloc(1, sizeof(*table));
     jobq_scan_result result;
     jobq_scan *scan;

@@ -17,6 +17,7 @@
 #include "server/background.h"
 #include "server/sampler.h"
 
+/* An embedded dashboard refuses to run the checks if counting all jobs takes this long. */
 enum { MAX_COUNTING_MS = 1000 };
 
 typedef struct {
@@ -142,6 +143,8 @@ static int get_doctor(jobq__request *request)
     return 0;
 }
 
+/* `never_blocks` keeps the route available while the store hangs. The event loop waits only briefly
+ * for the background thread, and never for the store. */
 const jobq__route jobq__api_doctor_routes[] = {
     {"GET", "/api/doctor", .handle = get_doctor, .never_blocks = true},
     {0},

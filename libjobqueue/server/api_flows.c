@@ -2,6 +2,8 @@
  *
  * The HTTP handlers that list, show, cancel and retry flows. A flow is a chain, batch or graph of
  * jobs, which are called its members. The routes are at the end of the file.
+ *
+ * request->queue is the handle of the store, and request->path_parameter is the flow's id.
  */
 #include <jobqueue/flow.h>
 
@@ -17,8 +19,8 @@ enum { MAX_RETRIED_JOBS = 5000 };
 
 /* The newest flows of the queues that were read so far. */
 typedef struct {
-    size_t count, limit;
-    jobq_flow_status items[]; /* room for `limit` kept flows and `limit` newly read ones */
+    size_t count, max_kept;
+    jobq_flow_status items[]; /* room for `max_kept` flows, and as many newly read ones */
 } flow_list;
 
 /* A flow's id begins with the time of its creation. */
@@ -29,17 +31,19 @@ static int compare_newest_first(const void *a, const void *b)
     return strcmp(y->id, x->id);
 }
 
-/* Merges one queue's newest flows into the list, and keeps the newest `limit` of them all. */
-static int merge_flows_of_queue(jobq__request *request, const char *name, flow_list *list)
+/* Merges one queue's newest flows into the list, and keeps the newest `max_kept` of them all. */
+static int merge_flows_of_queue(jobq__request *request, const char *queue_name, flow_list *list)
 {
-    const int added = jobq_queue_flows(request->queue, name, jobq__request_string(request, "after"),
-                                       list->limit, list->items + list->count);
+    const int added =
+        jobq_queue_flows(request->queue, queue_name, jobq__request_string(request, "after"),
+                         list->max_kept, list->items + list->count);
 
     if (added <= 0)
         return added;
     list->count += (size_t)added;
     qsort(list->items, list->count, sizeof(list->items[0]), compare_newest_first);
-    list->count = list->count < list->limit ? list->count : list->limit;
+    if (list->count > list->max_kept)
+        list->count = list->max_kept;
     return 0;
 }
 
@@ -75,10 +79,11 @@ static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
  * - `next` is the id of the page's last flow. Sent as `after`, it selects the older flows. */
 static int list_flows(jobq__request *request)
 {
-    const char *name = jobq__request_string(request, "queue");
+    const char *queue_name = jobq__request_string(request, "queue");
     const char *after = jobq__request_string(request, "after");
     const int limit_or_error = jobq__api_limit(request);
     const size_t limit = (size_t)limit_or_error;
+    const size_t max_kept = limit + 1; /* the extra flow shows whether there is another page */
     jobq__json *json = request->json;
     flow_list *list;
     int rc;
@@ -88,13 +93,13 @@ static int list_flows(jobq__request *request)
     if (after && !jobq_id_is_flow(after, strlen(after)))
         return jobq__api_fail_bad_cursor(request);
 
-    list = calloc(1, sizeof(*list) + 2 * (limit + 1) * sizeof(list->items[0]));
+    list = calloc(1, sizeof(*list) + 2 * max_kept * sizeof(list->items[0]));
     if (!list)
         return JOBQ_ENOMEM;
-    list->limit = limit + 1; /* the extra flow shows whether there is another page */
-    if (name) {
+    list->max_kept = max_kept;
+    if (queue_name) {
         jobq__json_null(json, "next_queue");
-        rc = merge_flows_of_queue(request, name, list);
+        rc = merge_flows_of_queue(request, queue_name, list);
     } else {
         rc = merge_flows_of_all_queues(request, list);
     }
@@ -182,7 +187,7 @@ static int retry_flow(jobq__request *request)
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
     int64_t retried;
-    int skip_code = 0;
+    int skip_code = 0; /* why the library has skipped jobs, if it has */
 
     if (rc < 0)
         return rc;
@@ -195,7 +200,7 @@ static int retry_flow(jobq__request *request)
                                         /* flags */ 0, &skip_code);
     if (retried < 0)
         return (int)retried;
-    /* JOBQ_EINVAL means that jobs were skipped because they would not run, as in a cancelled flow.
+    /* This code means that jobs were skipped because they would not run, as in a cancelled flow.
      * jobq_queue_partial_error puts the explanation into the last error. */
     if (skip_code == JOBQ_EINVAL) {
         jobq_queue_partial_error(request->queue, &request->path_parameter, 1, &skip_code);

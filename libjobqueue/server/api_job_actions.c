@@ -29,8 +29,8 @@ static int find_state(jobq__request *request)
     return state;
 }
 
-/* Replies to a retry or deletion. `rc` is negative if the library's call has failed. `skip_code` is
- * 0, or an error code that says why the call has skipped the job. */
+/* Replies to a retry or deletion. `rc` is the library's result: a count, 0 or an error code.
+ * `skip_code` is 0, or an error code that says why the library has skipped the job. */
 static int reply_to_action(jobq__request *request, int64_t rc, int skip_code)
 {
     const char *id = request->path_parameter;
@@ -77,6 +77,7 @@ static int delete_job(jobq__request *request)
 {
     const char *id = request->path_parameter;
     const int state = find_state(request);
+    /* Without this filter, the library would delete only a dead or done job. */
     const jobq_filter any_state = {.size = sizeof(any_state), .state = "any"};
     int rc, skip_code = 0;
     jobq_action deletion = {
@@ -97,9 +98,12 @@ static int move_job(jobq__request *request)
                         .ids = &id,
                         .id_count = 1,
                         .to = jobq__request_string(request, "to")};
-    int rc = find_state(request);
+    const int state = find_state(request);
+    int rc;
 
-    rc = rc < 0 ? rc : jobq_queue_apply(request->queue, NULL, &move);
+    if (state < 0)
+        return state;
+    rc = jobq_queue_apply(request->queue, /* filter */ NULL, &move);
     if (rc == JOBQ_EINCOMPLETE) /* the job was skipped */
         return jobq__request_fail(request, 409, "conflict", "%s", move.skip_reason);
     return jobq__api_reply_ok(request, rc);
@@ -131,7 +135,7 @@ static int cancel_job(jobq__request *request)
 
 const jobq__route jobq__api_job_action_routes[] = {
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .parameters = "fresh, step"},
-    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun},
+    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun}, /* pushes a copy of the job */
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .parameters = "without_undo"},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .parameters = "hard"},
     {"POST", "/api/jobs/{id}/move", .handle = move_job, .parameters = "to"},

@@ -61,15 +61,16 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
     const char *signal = jobq__request_string(request, "signal");
     const jobq_info *job;
     jobq_scan_result result;
-    int rc = 0, scan_rc;
+    int written = 0, rc = 0, scan_rc;
 
     jobq__json_open(request->json, "jobs", '[');
     while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
         if (signal && !waits_for_signal(request, job, signal, &rc))
             continue;
-        if (limit-- == 0)
+        if (written == limit)
             break;
         jobq__api_write_summary(request->json, job);
+        written++;
     }
 
     jobq__json_close(request->json, ']');
@@ -91,7 +92,7 @@ static int list_jobs(jobq__request *request)
 {
     const char *signal = jobq__request_string(request, "signal");
     const int limit = jobq__api_limit(request);
-    jobq_scan_options options = jobq__api_scan_options(request, (size_t)limit + 1);
+    jobq_scan_options options = jobq__api_scan_options(request, /* job count */ (size_t)limit + 1);
     jobq_filter filter;
     jobq_scan *scan;
     int rc;
@@ -126,7 +127,7 @@ static int get_breakdown(jobq__request *request)
     const jobq_breakdown_options limits = {.max_jobs = MAX_JOBS,
                                            .max_values = (size_t)limit,
                                            .hide_payloads = request->server->options.hide_payloads};
-    jobq_scan_options options = jobq__api_scan_options(request, /* expected */ 0);
+    jobq_scan_options options = jobq__api_scan_options(request, /* job count unknown */ 0);
     jobq_breakdown *breakdown;
     jobq_scan_result result;
     jobq_filter filter;
@@ -150,7 +151,8 @@ static int get_breakdown(jobq__request *request)
     rc = jobq_scan_finish(scan, &result);
     if (!breakdown)
         return JOBQ_ENOMEM;
-    /* The breakdown has already left out hidden data, and its own field "value" must be shown. */
+    /* With hide_payloads, the JSON writer blanks every field named "value". The breakdown needs
+     * that name for its own entries, and has already left out the hidden data. */
     request->json->hidden_fields = NULL;
     jobq_breakdown_fields(breakdown, JOBQ__JSON_FIELDS(request->json));
     jobq__api_write_scan_progress(request->json, &result);

@@ -14,21 +14,29 @@
 #include "server/api.h"
 #include "util/str.h"
 
-/* Writes the times of the attempt that completed the job, or nulls. */
+/* Returns the attempt that completed the job, or zeros if there is none. */
+static jobq_attempt find_completing_attempt(const jobq_info *job)
+{
+    const jobq_attempt none = {0};
+    jobq_attempt attempt, last = none;
+
+    if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DONE)
+        return none;
+    for (size_t i = 0; jobq_info_attempt(job, i, &attempt); i++)
+        last = attempt;
+    return last.outcome && strcmp(last.outcome, "done") == 0 ? last : none;
+}
+
 static void write_completion(jobq__json *json, const jobq_info *job)
 {
-    const int64_t ready_at_ms = jobq_info_number(job, JOBQ_INFO_AVAILABLE_AT_MS);
-    const bool is_done = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DONE;
-    jobq_attempt last = {0};
-    int64_t ended_ms = 0;
+    const int64_t ready_ms = jobq_info_number(job, JOBQ_INFO_AVAILABLE_AT_MS);
+    const jobq_attempt attempt = find_completing_attempt(job);
+    const int64_t started_ms = attempt.started_at_ms, ended_ms = attempt.ended_at_ms;
 
-    /* Only the last attempt counts. A time of 0 and a duration of -1 are written as null. */
-    for (size_t i = 0; is_done && jobq_info_attempt(job, i, &last); i++)
-        ended_ms = last.outcome && strcmp(last.outcome, "done") == 0 ? last.ended_at_ms : 0;
+    /* A time of 0 and a duration of -1 are written as null. */
     jobq__json_time(json, "finished_at", ended_ms);
-    jobq__json_seconds(json, "run_time", ended_ms ? ended_ms - last.started_at_ms : -1);
-    jobq__json_seconds(json, "wait_time",
-                       ended_ms && ready_at_ms ? last.started_at_ms - ready_at_ms : -1);
+    jobq__json_seconds(json, "run_time", ended_ms ? ended_ms - started_ms : -1);
+    jobq__json_seconds(json, "wait_time", ended_ms && ready_ms ? started_ms - ready_ms : -1);
 }
 
 /* Writes the fields that the API adds to those of jobq_info_fields, in lists and for one job. */
@@ -85,6 +93,7 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);
+        /* Unlike jobq__json_string, this honours the option hide_payloads. */
         jobq__json_field(json, &(jobq_field){.name = "message",
                                              .type = JOBQ_FIELD_STRING,
                                              .string = message,
@@ -133,14 +142,15 @@ static int write_flow(jobq__request *request, const jobq_info *job)
 static int find_job(jobq__request *request, jobq_info **job_out)
 {
     enum { BUDGET_MS = 2000 };
-    const char *name = jobq__request_string(request, "queue");
-    char id[JOBQ_ID_SIZE];
-    const int was_abbreviated =
-        jobq_queue_resolve_id(request->queue, request->path_parameter, BUDGET_MS, id);
-    const char *full_id = was_abbreviated > 0 ? id : request->path_parameter;
-    const int rc = was_abbreviated < 0
-                       ? was_abbreviated
-                       : jobq_queue_find_within(request->queue, name, full_id, BUDGET_MS, job_out);
+    const char *queue_name = jobq__request_string(request, "queue");
+    const char *id = request->path_parameter;
+    char expanded_id[JOBQ_ID_SIZE];
+    int rc = jobq_queue_resolve_id(request->queue, id, BUDGET_MS, expanded_id);
+
+    if (rc > 0) /* the id was abbreviated */
+        id = expanded_id;
+    if (rc >= 0)
+        rc = jobq_queue_find_within(request->queue, queue_name, id, BUDGET_MS, job_out);
 
     /* JOBQ_EINCOMPLETE means that the time ran out, which the error's message explains. */
     if (rc == JOBQ_EINCOMPLETE)

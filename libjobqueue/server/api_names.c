@@ -186,6 +186,7 @@ static void write_failing(void *json, const jobq_failing_name *failing)
     jobq__json_time(json, "last_failed_at", failing->failed_at_ms);
     jobq__json_string(json, "job_id", failing->job_id);
     jobq__json_string(json, "error_class", failing->error_class);
+    /* Unlike jobq__json_string, this honours the option hide_payloads. */
     jobq__json_field(json, &(jobq_field){.name = "error_message",
                                          .type = JOBQ_FIELD_STRING,
                                          .string = message,
@@ -211,17 +212,17 @@ static int list_failing(jobq__request *request)
  * job that was dropped for lack of space. */
 static int get_history(jobq__request *request)
 {
-    const char *name = jobq__request_string(request, "queue");
+    const char *queue = jobq__request_string(request, "queue");
     jobq__server *server = request->server;
     jobq__json *json = request->json;
-    jobq_history history = server->history;
+    jobq_history history = server->history; /* the cached total */
 
-    if (name || jobq__api_is_past(server->history_expires_ms)) {
-        const int rc = jobq_queue_history(request->queue, name, &history);
+    if (queue || jobq__api_is_past(server->history_expires_ms)) {
+        const int rc = jobq_queue_history(request->queue, queue, &history);
 
         if (rc < 0)
             return rc;
-        if (history.queues > JOBQ__MANY_QUEUES) {
+        if (history.queues > JOBQ__MANY_QUEUES) { /* never true for a single queue */
             server->history = history;
             server->history_expires_ms = jobq__clock_mono_ms() + HISTORY_CACHE_MS;
         }

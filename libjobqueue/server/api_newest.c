@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * GET /api/newest: the most recently enqueued jobs of all states.
+ * GET /api/newest: the `limit` most recently enqueued jobs of all states.
  *
  * The stores list waiting jobs only in the order of execution. This handler therefore reads the
  * first jobs of each state and queue, and keeps the newest in a sorted array. The reply says
@@ -57,9 +57,11 @@ static int add_job(newest_jobs *list, const jobq_info *job)
     size_t position = 0;
 
     snprintf(added.id, sizeof(added.id), "%s", jobq_info_text(job, JOBQ_INFO_ID, NULL));
-    for (; position < list->count && !is_newer(&added, &list->entries[position]); position++)
+    while (position < list->count && !is_newer(&added, &list->entries[position])) {
         if (strcmp(added.id, list->entries[position].id) == 0)
             return 0; /* already added under the state that it had a moment ago */
+        position++;
+    }
     if (position == list->limit)
         return 0; /* older than every entry of a full list */
     if (!render_summary(&added, job, list->hidden_fields)) {
@@ -126,7 +128,8 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
                                 .queue = jobq__request_string(request, "queue"),
                                 .state = jobq_state_name(state),
                                 .reason = state == JOBQ_DEAD ? "any" : NULL};
-    jobq_scan_options options = jobq__api_scan_options(request, is_finished ? list->limit : 0);
+    const size_t jobs_to_read = is_finished ? list->limit : 0; /* 0 means unknown */
+    jobq_scan_options options = jobq__api_scan_options(request, jobs_to_read);
     const bool skips_empty_queues = jobq__api_skip_empty_queues(request, &filter, &options) != 0;
     jobq_scan_result result;
     jobq_scan *scan;
@@ -136,7 +139,8 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
         return rc;
     rc = is_finished ? add_finished(scan, list) : add_unfinished(scan, list);
     scan_rc = jobq_scan_finish(scan, &result);
-    /* The scan has either run out of time, or skipped queues that were empty when last counted. */
+    /* A newer job may be missing if the scan ran out of time (it then has a cursor), or if it
+     * skipped queues that were empty when last counted. */
     if (!is_finished && (*result.next || skips_empty_queues))
         list->is_complete = false;
     return rc < 0 ? rc : scan_rc;

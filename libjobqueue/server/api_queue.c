@@ -19,21 +19,17 @@
 #include "server/scan.h"
 #include "server/served.h"
 
-/* Does the two things that need the server's cache of counts and workers (sampler.h), under one
- * lock. It writes `served`, which says whether a worker takes jobs from the queue. If the queue is
- * too large to count in a request, it also copies the cached counts and returns true. */
-static bool write_served_and_get_cached_stats(const jobq__request *request, int64_t *stats_out)
+/* If the queue is too large to count in a request, copies its counts from the snapshot (the
+ * server's cache of counts and workers) and returns true. */
+static bool copy_stats_if_large(const jobq__snapshot *snapshot, const char *name,
+                                int64_t *stats_out)
 {
-    jobq__sampler *sampler = request->server->sampler;
-    const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
-    const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->path_parameter);
+    const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, name);
     const bool is_large = snapshot->is_store_up && sample && sample->has_stats &&
                           sample->stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 
-    jobq__write_served(request->json, snapshot, request->path_parameter);
     if (is_large)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));
-    jobq__sampler_unlock(sampler);
     return is_large;
 }
 
@@ -66,10 +62,17 @@ static int get_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
     jobq_limits *pauses = NULL;
+    const jobq__snapshot *snapshot;
     int64_t stats[JOBQ_STATS];
+    bool are_stats_cached;
     int rc;
 
-    if (write_served_and_get_cached_stats(request, stats)) {
+    snapshot = jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
+    jobq__write_served(request->json, snapshot, name); /* whether a worker takes its jobs */
+    are_stats_cached = copy_stats_if_large(snapshot, name, stats);
+    jobq__sampler_unlock(request->server->sampler);
+
+    if (are_stats_cached) {
         /* The cached pause flag may be out of date, and is cheap to read again. */
         rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
         stats[JOBQ_STAT_PAUSED] = rc > 0;
@@ -138,7 +141,8 @@ static int resume_queue(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
-/* A progress callback. Its nonzero result ends the deletion with JOBQ_ECALLBACK. */
+/* A progress callback. Its nonzero result ends the deletion with JOBQ_ECALLBACK. It waits for the
+ * first deleted job, so that every request makes progress. */
 static int stop_at_deadline(void *deadline_ms, int64_t deleted)
 {
     return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
@@ -153,7 +157,9 @@ static int clear_queue(jobq__request *request)
     jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline_ms};
     int rc = jobq__request_bool(request, "without_undo", &action.without_undo);
 
-    rc = rc < 0 ? rc : jobq_queue_clear_with(request->queue, name, strlen(name), &action);
+    if (rc < 0)
+        return rc;
+    rc = jobq_queue_clear_with(request->queue, name, strlen(name), &action);
     if (rc < 0 && rc != JOBQ_ECALLBACK)
         return rc;
     jobq__json_int(request->json, "deleted", action.affected);

@@ -21,6 +21,12 @@ typedef struct {
     bool has_more; /* the reply is full or the deadline has passed, and schedules may remain */
 } list_position;
 
+static void move_to_start_of_queue(list_position *position, const char *name)
+{
+    snprintf(position->queue, sizeof(position->queue), "%s", name);
+    position->listed = 0;
+}
+
 /* Computes the times of the runs that follow the next one, and returns their number. Returns 0 on
  * failure, as when this host does not know the time zone. It avoids jobq_queue_next_runs, which
  * would read each schedule from the store again. */
@@ -57,17 +63,16 @@ static void write_schedule(jobq__json *json, const jobq_schedule_info *schedule)
 }
 
 /* Writes as many of the queue's remaining schedules as fit into the reply. */
-static int write_queue(jobq__request *request, const char *name, list_position *position)
+static int write_schedules_of_queue(jobq__request *request, const char *name,
+                                    list_position *position)
 {
     jobq_schedules *schedules;
     const int rc = jobq_queue_schedules(request->queue, name, strlen(name), &schedules);
 
     if (rc < 0)
         return rc;
-    if (strcmp(position->queue, name) != 0) {
-        snprintf(position->queue, sizeof(position->queue), "%s", name);
-        position->listed = 0;
-    }
+    if (strcmp(position->queue, name) != 0)
+        move_to_start_of_queue(position, name);
 
     while (position->room > 0 && jobq_schedules_at(schedules, position->listed)) {
         write_schedule(request->json, jobq_schedules_at(schedules, position->listed));
@@ -81,7 +86,7 @@ static int write_queue(jobq__request *request, const char *name, list_position *
 
 /* Writes the schedules from `position` on, in the order of the queues' names, until the reply is
  * full or time runs out. It leaves `position` where the next request must continue. */
-static int write_all_queues(jobq__request *request, list_position *position)
+static int write_all_schedules(jobq__request *request, list_position *position)
 {
     const int64_t deadline_ms = jobq__api_deadline();
     char **names;
@@ -94,12 +99,11 @@ static int write_all_queues(jobq__request *request, list_position *position)
     for (size_t i = 0; i < count && !position->has_more; i++) {
         if (strcmp(names[i], position->queue) < 0)
             continue;
-        rc = write_queue(request, names[i], position);
+        rc = write_schedules_of_queue(request, names[i], position);
         if (rc < 0)
             break;
         if (!position->has_more && i + 1 < count && jobq__api_is_past(deadline_ms)) {
-            snprintf(position->queue, sizeof(position->queue), "%s", names[i + 1]);
-            position->listed = 0;
+            move_to_start_of_queue(position, names[i + 1]);
             position->has_more = true;
         }
     }
@@ -124,7 +128,7 @@ static int list_schedules(jobq__request *request)
     const char *name = jobq__request_string(request, "queue");
     const char *after = jobq__request_string(request, "after");
     list_position position = {.room = jobq__api_limit(request)};
-    char next[QUEUE_NAME_SIZE + 24];
+    char next[QUEUE_NAME_SIZE + 24]; /* with room for ",N" */
     int rc;
 
     if (position.room < 0)
@@ -132,7 +136,8 @@ static int list_schedules(jobq__request *request)
     if (after && !parse_position(after, &position))
         return jobq__api_fail_bad_cursor(request);
     jobq__json_open(request->json, "schedules", '[');
-    rc = name ? write_queue(request, name, &position) : write_all_queues(request, &position);
+    rc = name ? write_schedules_of_queue(request, name, &position)
+              : write_all_schedules(request, &position);
     jobq__json_close(request->json, ']');
     snprintf(next, sizeof(next), "%s,%zu", position.queue, position.listed);
     jobq__json_string(request->json, "next", position.has_more ? next : NULL);

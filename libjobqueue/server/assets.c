@@ -61,15 +61,14 @@ static const char *find_built_in(const char *path, size_t *length_out)
  * ".". */
 static bool write_file(const char *directory, const char *name, FILE *out)
 {
-    char buffer[4096];
+    char path[4096], buffer[4096];
     FILE *file;
     bool complete;
 
-    if (*name == '.' ||
-        snprintf(buffer, sizeof(buffer), "%s/%s", directory, name) >= (int)sizeof(buffer))
+    if (*name == '.' || snprintf(path, sizeof(path), "%s/%s", directory, name) >= (int)sizeof(path))
         return false;
 
-    file = fopen(buffer, "rb");
+    file = fopen(path, "rb");
     if (!file)
         return false;
     while (!feof(file) && !ferror(file))
@@ -115,11 +114,12 @@ static void write_application_page(const char *page, const jobq_dashboard_reques
             write_meta("csrf-token", request->csrf_token, strlen(request->csrf_token), out);
         }
         if (strncmp(p, "./", 2) == 0) {
-            const size_t n = strcspn(p + 2, ".");
+            const char *name = p + 2;
+            const size_t name_length = strcspn(name, ".");
 
             write_html_escaped(request->base_path, base_length, out);
-            fprintf(out, "/assets/%.*s-", (int)n, p + 2);
-            p += 2 + n; /* now at the dot before EXT, which the loop skips */
+            fprintf(out, "/assets/%.*s-", (int)name_length, name);
+            p = name + name_length; /* now at the dot before EXT, which the loop skips */
         } else {
             fputc(*p, out);
         }
@@ -129,15 +129,17 @@ static void write_application_page(const char *page, const jobq_dashboard_reques
 /* Converts "/assets/NAME-EXT" to "/NAME.EXT", and returns other paths unchanged. */
 static const char *find_file_name(const char *path, char *out, size_t size)
 {
-    const char *dash = strrchr(path, '-');
-    const size_t start = strlen("/assets");
+    static const char prefix[] = "/assets/";
+    const char *dash = strrchr(path, '-'), *name;
 
-    if (!dash || strncmp(path, "/assets/", start + 1) != 0)
+    if (!dash || strncmp(path, prefix, strlen(prefix)) != 0)
         return path;
-    snprintf(out, size, "%.*s.%s", (int)(dash - path - (ptrdiff_t)start), path + start, dash + 1);
+    name = path + strlen(prefix);
+    snprintf(out, size, "/%.*s.%s", (int)(dash - name), name, dash + 1);
     return out;
 }
 
+/* Writes the file for a URL path and returns its content type, or NULL if there is no such file. */
 const char *jobq__assets_write(const jobq__server *server, const char *path, FILE *out)
 {
     const bool is_index = strcmp(path, "/") == 0;
@@ -149,7 +151,8 @@ const char *jobq__assets_write(const jobq__server *server, const char *path, FIL
     if (!type)
         return NULL;
 
-    /* A name with a slash is never looked up on disk, so a request cannot leave the directory. */
+    /* Only top-level files are read from disk, so that a request cannot leave the directory.
+     * Others, such as /api/openapi.json, are always built in. */
     if (server->options.assets && !strchr(file + 1, '/'))
         return write_file(server->options.assets, file + 1, out) ? type : NULL;
 

@@ -29,17 +29,24 @@ static const struct {
     [JOBQ__BACKGROUND_DOCTOR] = {jobq__api_write_findings, 300000},
 };
 
+/* One execution of a task. A task has at most two: `running`, and the `latest` finished one. */
 struct jobq__background_run {
     pthread_t thread;
+    atomic_bool is_finished;
+
+    /* Set before the thread starts. */
     int64_t started_at_ms;
-    atomic_bool is_finished; /* until then, the remaining fields belong to the thread */
     int (*handle)(jobq__request *request);
-    jobq__request request;
-    const char *hidden_fields;
+    jobq__request request;     /* has a store connection, but no client or parameters */
+    const char *hidden_fields; /* the JSON fields to write as null, or NULL */
+
+    /* Set by the thread. The event loop may read them once is_finished is true. */
     char *text; /* the reply's JSON, without the outer braces */
     size_t length;
-    bool has_failed, was_sent;
+    bool has_failed;
     int64_t ended_at_ms;
+
+    bool was_sent; /* the event loop has sent the result to a client */
 };
 
 static void *run_handler(void *argument)
@@ -50,11 +57,12 @@ static void *run_handler(void *argument)
                        .hidden_fields = run->hidden_fields};
 
     run->request.json = &json;
-    run->has_failed = true; /* unless the stream could be opened */
     if (json.out) {
         const bool is_written = run->handle(&run->request) >= 0 && !ferror(json.out);
 
         run->has_failed = fclose(json.out) != 0 || !is_written;
+    } else {
+        run->has_failed = true;
     }
     run->request.json = NULL;
     jobq_queue_free(run->request.queue);

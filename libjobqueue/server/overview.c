@@ -17,7 +17,8 @@
 #include "server/served.h"
 #include "util/str.h"
 
-/* Returns the locked snapshot. If the store is down, fails the request and returns NULL. */
+/* Returns the locked snapshot. If the store is down, fails the request and returns NULL. A store
+ * that has not been checked yet does not count as down. */
 static const jobq__snapshot *lock_snapshot(jobq__request *request)
 {
     const jobq__snapshot *snapshot =
@@ -64,9 +65,9 @@ static int read_backlogs(jobq__request *request, const char *name, jobq__chart_a
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const jobq__chart_data *source, jobq__chart_axis axis)
+                           const jobq__chart_data *chart_data, jobq__chart_axis axis)
 {
-    jobq_metrics total = {0};
+    jobq_metrics total = {0}; /* of the whole period; jobq__chart_write_series adds it up */
     int64_t stats[JOBQ_STATS];
     const int64_t queues = jobq__snapshot_totals(snapshot, name, stats);
 
@@ -78,7 +79,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
         if (jobq__is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
-    jobq__chart_write_series(json, source, axis, stats[JOBQ_STAT_BACKLOG], &total);
+    jobq__chart_write_series(json, chart_data, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
     jobq__json_int(json, "queues", queues);
@@ -123,18 +124,20 @@ static int get_overview(jobq__request *request)
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
     jobq__chart_axis axis;
-    size_t count = 0;
+    size_t metric_count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = read_period(request, &minutes);
 
     /* To save memory, the snapshot has a day of metrics only for the sum of all queues. Those of
      * one queue are read from the store, which takes the same time however many jobs it has. */
     if (rc == 0 && name)
-        rc =
-            jobq_queue_metrics(request->queue, name, strlen(name), minutes, &queue_metrics, &count);
+        rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &queue_metrics,
+                                &metric_count);
     axis = jobq__chart_choose_axis(minutes);
-    rc = rc < 0 ? rc : read_backlogs(request, name, axis, &backlogs);
-    rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
+    if (rc >= 0)
+        rc = read_backlogs(request, name, axis, &backlogs);
+    if (rc >= 0)
+        rc = jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
         jobq_metrics_free(queue_metrics);
         return rc;
@@ -142,10 +145,10 @@ static int get_overview(jobq__request *request)
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
-        const jobq__chart_data all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const jobq__chart_data one = {queue_metrics, count, &backlogs};
+        const jobq__chart_data all_queues = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
+        const jobq__chart_data one_queue = {queue_metrics, metric_count, &backlogs};
 
-        write_overview(request->json, snapshot, name, name ? &one : &all, axis);
+        write_overview(request->json, snapshot, name, name ? &one_queue : &all_queues, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
         jobq__sampler_unlock(request->server->sampler);
     }

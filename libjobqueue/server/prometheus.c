@@ -24,8 +24,8 @@ static void print_seconds(FILE *out, int64_t ms)
     fprintf(out, "%" PRId64 ".%03" PRId64, ms / 1000, ms % 1000);
 }
 
-/* Prints `jobqueue_METRICSUFFIX{queue="NAME"`. The caller adds further labels, "}" and the
- * value. */
+/* Prints the start of a line, such as `jobqueue_jobs{queue="mail"`. The caller adds further labels,
+ * "}" and the value. `suffix` is for the lines of a histogram, such as "_sum". */
 static void begin_line(FILE *out, const char *metric, const char *suffix,
                        const jobq__queue_sample *queue)
 {
@@ -120,9 +120,9 @@ static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue
 
 #define FIELD(member) offsetof(jobq__queue_sample, member)
 
-/* There is no counter of pushed jobs. A push is only counted when a worker receives the job, but
- * under the minute of the push. The cache does not read old minutes again, so it would miss
- * some. */
+/* There is no counter of pushed jobs, because it would be too low. If a job is pushed at 9:00 and a
+ * worker receives it at 9:30, only then is the push added to the metrics of 9:00. By that time, the
+ * cache has stopped reading that minute. */
 static const queue_metric queue_metrics[] = {
     {"jobs", "gauge", print_states, 0, "Jobs in the queue, by state."},
     {"oldest_ready_age_seconds", "gauge", print_age, 0,

@@ -8,6 +8,7 @@
  * 3. if the time budget allows, makes a "pass": it reads the counts and metrics of every queue.
  *
  * The budget limits the load on the store. If a pass takes 200 ms, there is one every 10 seconds.
+ * After five minutes without a pass, one is "forced", even if it is over budget or no client asks.
  *
  * A dashboard that is embedded in an application has no thread for this, and refreshes "inline",
  * during a request. Its pass stops at a deadline and continues in a later request.
@@ -23,8 +24,8 @@ enum { BUDGET_DIVISOR = 50, SAVED_BUDGET_MS = 1000 };
 void jobq__refresher_init(jobq__refresher *refresher, jobq__snapshot_cache *cache, bool is_inline)
 {
     *refresher = (jobq__refresher){.cache = cache, .is_inline = is_inline};
-    /* Start with a full budget, which takes a time long past. 0 would not do, because the monotonic
-     * clock may have started only moments ago. */
+    /* A time long past means a full budget (see schedule_next_pass). 0 would not do, because the
+     * monotonic clock may have started only moments ago. */
     refresher->pass_allowed_at_ms = INT64_MIN;
 }
 
@@ -39,13 +40,12 @@ bool jobq__refresher_is_pass_due(const jobq__refresher *refresher, int64_t now_m
 static bool update_changed_queues(jobq__refresher *refresher)
 {
     jobq__snapshot_cache *cache = refresher->cache;
-    bool can_continue = true;
-    size_t count;
+    bool has_changes, can_continue = true;
 
     pthread_mutex_lock(&cache->lock);
-    count = cache->snapshot.has_changed_queues ? cache->snapshot.count : 0;
+    has_changes = cache->snapshot.has_changed_queues;
     cache->snapshot.has_changed_queues = false;
-    for (size_t i = 0; i < count && can_continue; i++) {
+    for (size_t i = 0; has_changes && can_continue && i < cache->snapshot.count; i++) {
         jobq__queue_sample *queue = cache->snapshot.queues[i];
 
         if (!queue->is_changed)
@@ -83,7 +83,8 @@ static bool update_prometheus_values(jobq__snapshot_cache *cache)
 }
 
 /* Starts or continues a pass, and returns true if the pass is complete. If it stops at the
- * deadline, it sets pass.resume_index. */
+ * deadline, it sets pass.resume_index for the next call. If it stops because of an error or a
+ * shutdown, that index is 0, so the next call starts a new pass. */
 static bool advance_pass(jobq__refresher *refresher, int64_t deadline_ms)
 {
     jobq__snapshot_cache *cache = refresher->cache;
@@ -178,7 +179,10 @@ static void run_pass(jobq__refresher *refresher)
 
 void jobq__refresher_run(jobq__refresher *refresher, bool is_pass_due)
 {
-    if (jobq__cache_check_store(refresher->cache) && update_changed_queues(refresher) &&
-        is_pass_due)
+    if (!jobq__cache_check_store(refresher->cache))
+        return;
+    if (!update_changed_queues(refresher))
+        return;
+    if (is_pass_due)
         run_pass(refresher);
 }

@@ -68,7 +68,7 @@ static void set_extra_header(jobq__http_reply *reply, const char *name, const ch
 static int split_target(http_call *call)
 {
     const jobq__server *server = call->request.server;
-    const size_t length = strlen(call->http->target), prefix = strlen(server->prefix);
+    const size_t length = strlen(call->http->target), prefix_length = strlen(server->prefix);
 
     if (length > MAX_TARGET_BYTES)
         return jobq__request_fail(&call->request, 414, "limit", "the URL is longer than %d bytes",
@@ -80,8 +80,9 @@ static int split_target(http_call *call)
     call->query = call->target + strcspn(call->target, "?");
     if (*call->query)
         *call->query++ = '\0';
-    call->path = call->target + prefix;
-    if (strncmp(call->target, server->prefix, prefix) != 0 || (*call->path && *call->path != '/'))
+    call->path = call->target + prefix_length;
+    if (strncmp(call->target, server->prefix, prefix_length) != 0 ||
+        (*call->path && *call->path != '/'))
         return jobq__request_fail(&call->request, 404, "not_found", "all paths start with %s/",
                                   server->prefix);
     return 0;
@@ -106,7 +107,7 @@ static bool matches(const char *pattern, const char *path)
  * differs, it still returns the route, so that the reply is 405 instead of 404. */
 static const jobq__route *find_route(const char *method, const char *path)
 {
-    const jobq__route *other = NULL;
+    const jobq__route *with_other_method = NULL;
 
     for (size_t i = 0; tables[i]; i++)
         for (const jobq__route *route = tables[i]; route->method; route++) {
@@ -114,9 +115,9 @@ static const jobq__route *find_route(const char *method, const char *path)
                 continue;
             if (strcmp(route->method, method) == 0)
                 return route;
-            other = route;
+            with_other_method = route;
         }
-    return other;
+    return with_other_method;
 }
 
 /* Sets request.path_parameter to the segment that matched the route's placeholder, if it has one.
@@ -195,13 +196,14 @@ static int authorize_and_parse(http_call *call, const jobq__route *route)
 static int run_route(http_call *call, const jobq__route *route)
 {
     jobq__request *request = &call->request;
+    const bool is_json = !route->content_type;
     int rc;
 
     if (authorize_and_parse(call, route) < 0)
         return JOBQ_EINVAL;
 
-    call->reply->content_type = route->content_type ? route->content_type : json_type;
-    if (!route->content_type)
+    call->reply->content_type = is_json ? json_type : route->content_type;
+    if (is_json)
         *request->json = jobq__json_begin(request->out);
     request->json->hidden_fields = jobq__api_hidden_fields(request->server);
     rc = route->handle(request);
@@ -213,7 +215,7 @@ static int run_route(http_call *call, const jobq__route *route)
     }
     if (rc < 0)
         return jobq__request_fail_library(request, rc);
-    if (!route->content_type)
+    if (is_json)
         jobq__json_close(request->json, '}');
     return 0;
 }
@@ -275,11 +277,12 @@ static void log_change(const http_call *call)
                         *p ? " (truncated)" : "");
 }
 
+/* Returns false if memory ran out while the body was written. */
 static bool close_body(FILE *out)
 {
-    const bool complete = !ferror(out);
+    const bool is_written = !ferror(out);
 
-    return fclose(out) == 0 && complete;
+    return fclose(out) == 0 && is_written;
 }
 
 /* Replaces the body with the request's error. */
@@ -304,6 +307,7 @@ static bool write_error(const jobq__request *request, jobq__http_reply *reply)
     return close_body(out);
 }
 
+/* Fills in the reply, which may be an error reply. Returns false only if out of memory. */
 bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out)
 {
@@ -313,7 +317,7 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
         .reply = reply_out,
         .request = {.server = server, .queue = server->queue, .json = &json, .status = 200},
     };
-    bool complete;
+    bool is_written;
 
     *reply_out = (jobq__http_reply){0};
     call.request.client = http->client;
@@ -324,9 +328,9 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
         return false;
 
     dispatch(&call); /* a failure sets call.request.error_code */
-    complete = close_body(call.request.out);
+    is_written = close_body(call.request.out);
     if (call.is_change && !server->embedded)
         log_change(&call);
     reply_out->status = call.request.status;
-    return call.request.error_code ? write_error(&call.request, reply_out) : complete;
+    return call.request.error_code ? write_error(&call.request, reply_out) : is_written;
 }

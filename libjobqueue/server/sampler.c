@@ -35,12 +35,12 @@ struct jobq__sampler {
     pthread_t thread;
 
     /* cache.lock also guards the fields below. */
-    pthread_cond_t condition;
+    pthread_cond_t condition; /* signalled when a refresh is requested or completed, and to stop */
     /* Requests wait until the thread has finished the refresh that they asked for. */
     uint64_t refreshes_requested, refreshes_completed;
 
     /* These times are on the monotonic clock. */
-    int64_t wait_until_ms; /* when requests stop waiting for the refresh */
+    int64_t request_deadline_ms; /* when requests stop waiting for the refresh */
     /* Until when clients count as interested in the store's health (JOBQ__SAMPLE_HEALTH) and in the
      * counts (JOBQ__SAMPLE_QUEUES). Each use of the snapshot extends one of these. */
     int64_t active_until_ms[JOBQ__SAMPLE_QUEUES + 1];
@@ -48,7 +48,8 @@ struct jobq__sampler {
 };
 
 /* Waits for the condition or a time on the monotonic clock. Not every system lets a condition
- * variable use that clock, so the time is converted. */
+ * variable use that clock, so the time is converted. One millisecond is added so that rounding
+ * does not end the wait early. */
 static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 {
     const int64_t at_ms = jobq__clock_wall_ms() + mono_ms - jobq__clock_mono_ms() + 1;
@@ -71,11 +72,11 @@ static int64_t next_refresh_ms(const jobq__sampler *sampler, int64_t now_ms)
         return now_ms;
     if (is_active(sampler, now_ms))
         return sampler->refresh_ended_ms + REFRESH_INTERVAL_MS;
-    /* If the forced pass was already due at the last refresh, it has failed. No client needs the
-     * data, so the retry waits for a whole interval. */
-    return sampler->refresher.pass_forced_at_ms > sampler->refresh_ended_ms
-               ? sampler->refresher.pass_forced_at_ms
-               : sampler->refresh_ended_ms + JOBQ__MAX_PASS_INTERVAL_MS;
+    if (sampler->refresher.pass_forced_at_ms > sampler->refresh_ended_ms)
+        return sampler->refresher.pass_forced_at_ms;
+    /* The forced pass was already due at the last refresh, so it has failed. No client needs the
+     * data, and the retry waits for a whole interval. */
+    return sampler->refresh_ended_ms + JOBQ__MAX_PASS_INTERVAL_MS;
 }
 
 static void *run_sampler(void *argument)
@@ -109,7 +110,7 @@ static void *run_sampler(void *argument)
 static void request_refresh(jobq__sampler *sampler)
 {
     sampler->refreshes_requested++;
-    sampler->wait_until_ms = jobq__clock_mono_ms() + JOBQ__REFRESH_WAIT_MS;
+    sampler->request_deadline_ms = jobq__clock_mono_ms() + JOBQ__REFRESH_WAIT_MS;
     pthread_cond_broadcast(&sampler->condition);
 }
 
@@ -169,13 +170,13 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
     pthread_mutex_lock(&sampler->cache.lock);
     keep_active(sampler, kind, now_ms);
     while (sampler->refreshes_completed != sampler->refreshes_requested &&
-           jobq__clock_mono_ms() < sampler->wait_until_ms)
-        wait_until(sampler, sampler->wait_until_ms);
+           jobq__clock_mono_ms() < sampler->request_deadline_ms)
+        wait_until(sampler, sampler->request_deadline_ms);
     return &sampler->cache.snapshot;
 }
 
-/* Returns the locked snapshot without waiting for a refresh. Job lists use the counts to skip empty
- * queues, but only if there are many queues. With few queues, the sampler may stay idle. */
+/* Returns the locked snapshot without waiting for a refresh. Job lists call this to skip empty
+ * queues. They skip none in a store with few queues, so there the call does not wake the thread. */
 const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -223,6 +224,7 @@ jobq__sampler *jobq__sampler_new(bool is_inline)
     return sampler;
 }
 
+/* Lends the application's store connection to an inline sampler. */
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
 {
     sampler->cache.store = queue;

@@ -68,7 +68,7 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
     if (filter_out->arg && request->server->options.hide_payloads)
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "cannot select jobs by argument: this dashboard hides payloads");
-    /* Searching hidden payloads would reveal them one character at a time. */
+    /* Exclude hidden payloads from the search, or a user could learn their contents by guessing. */
     filter_out->hide_payloads = filter_out->search && request->server->options.hide_payloads;
     return 0;
 }
@@ -132,7 +132,8 @@ int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_fil
 {
     const jobq__server *server = request->server;
     const jobq__snapshot *snapshot;
-    int64_t at_ms;
+    int64_t sampled_at_ms;
+    bool can_help;
 
     /* Nothing keeps the sample of an embedded dashboard up to date between requests. */
     if (server->embedded)
@@ -144,18 +145,19 @@ int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_fil
         return 0;
 
     snapshot = jobq__sampler_lock_nowait(server->sampler);
-    at_ms =
-        snapshot->is_store_up && snapshot->count > JOBQ__MANY_QUEUES ? snapshot->sampled_at_ms : 0;
+    can_help = snapshot->is_store_up && snapshot->count > JOBQ__MANY_QUEUES;
+    sampled_at_ms = snapshot->sampled_at_ms;
     jobq__sampler_unlock(server->sampler);
-    /* Give up if there is no usable sample (0), or if a request has changed the store since. */
-    if (at_ms <= server->changed_at_ms)
+    if (!can_help)
         return 0;
+    if (sampled_at_ms <= server->changed_at_ms)
+        return 0; /* there is no sample yet, or a request has changed the store since */
 
     options->next_queue = filter->state && strcmp(filter->state, "retrying") == 0
                               ? move_to_next_queue_with_retries
                               : move_to_next_queue_with_jobs;
     options->user_data = server->sampler;
-    return at_ms;
+    return sampled_at_ms;
 }
 
 void jobq__api_write_scan_progress(jobq__json *json, const jobq_scan_result *result)

@@ -26,11 +26,12 @@ static int compare_name_to_queue(const void *name, const void *queue)
 
 jobq__queue_sample *jobq__snapshot_find(const jobq__snapshot *snapshot, const char *name)
 {
-    jobq__queue_sample **found = snapshot->count
-                                     ? bsearch(name, snapshot->queues, snapshot->count,
-                                               sizeof(jobq__queue_sample *), compare_name_to_queue)
-                                     : NULL;
+    jobq__queue_sample **found;
 
+    if (snapshot->count == 0)
+        return NULL;
+    found = bsearch(name, snapshot->queues, snapshot->count, sizeof(jobq__queue_sample *),
+                    compare_name_to_queue);
     return found ? *found : NULL;
 }
 
@@ -53,6 +54,7 @@ static jobq__queue_sample *create_queue(const jobq__snapshot *snapshot, const ch
  * their data, new ones are added, and the rest are freed. */
 int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms)
 {
+    /* There is one spare element, because calloc(0) may return NULL. */
     jobq__queue_sample **queues = calloc(count + 1, sizeof(jobq__queue_sample *));
     size_t old_index = 0, kept = 0;
 
@@ -69,7 +71,7 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
             queues[kept] = snapshot->queues[old_index++];
         else
             queues[kept] = create_queue(snapshot, names[i]);
-        if (queues[kept])
+        if (queues[kept]) /* if memory ran out, the merge goes on without this queue */
             kept++;
     }
 
@@ -130,6 +132,19 @@ int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, 
     return queues;
 }
 
+/* Whether a request would take too long to count the jobs or to visit every queue. */
+bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
+{
+    int64_t stats[JOBQ_STATS];
+
+    if (!snapshot->is_store_up)
+        return false;
+    if (snapshot->count > JOBQ__MANY_QUEUES)
+        return true;
+    jobq__snapshot_totals(snapshot, /* name */ NULL, stats);
+    return stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
+}
+
 /* Returns false if the queue had no jobs in `state` when it was counted. Reserved (running) jobs
  * change too quickly for that, so a queue with a worker may always have some. */
 bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state)
@@ -167,8 +182,8 @@ void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
     sum->wait_sum_us += part->wait_sum_us;
 }
 
-/* Returns the ring buffer's element for the minute `at_ms`, after clearing it if it held an earlier
- * minute. Returns NULL if a later minute has replaced it. */
+/* A ring buffer has the metrics of the last `length` minutes. This returns its element for the
+ * minute `at_ms`, cleared if it held an earlier minute, or NULL if it holds a later one. */
 static jobq_metrics *claim_ring_element(jobq_metrics *ring, int64_t length, int64_t at_ms)
 {
     jobq_metrics *element = &ring[at_ms / JOBQ__MINUTE_MS % length];
@@ -220,19 +235,7 @@ void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *
                                   const jobq_metrics *list, size_t count, int64_t read_at_ms)
 {
     for (size_t i = 0; i < count; i++)
-        if (list[i].at_ms > 0)
+        if (list[i].at_ms > 0) /* an invalid time must not become an index of a ring buffer */
             merge_minute(snapshot, queue, &list[i]);
     queue->metrics_read_at_ms = read_at_ms;
-}
-
-bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
-{
-    int64_t stats[JOBQ_STATS];
-
-    if (!snapshot->is_store_up)
-        return false;
-    if (snapshot->count > JOBQ__MANY_QUEUES)
-        return true;
-    jobq__snapshot_totals(snapshot, /* name */ NULL, stats);
-    return stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Growable byte buffers and arenas. An arena hands out zeroed memory from a list of chunks, and
- * frees all of it at once.
+ * Growable byte buffers and arenas.
+ *
+ * A buffer has `n` bytes at `p`, and room for `cap`. If memory runs out, it sets `failed` and
+ * ignores further writes, so the caller needs to check only once, at the end.
+ *
+ * An arena hands out zeroed memory from a list of chunks, and frees all of it at once.
  */
 #include "util/buf.h"
 
@@ -25,6 +29,7 @@ enum { ARENA_RED_ZONE = 0 };
 /* Chunks grow from the first size to the full size. Only a single larger allocation gets a larger
  * one. The first is small because every job has its own arena. */
 enum { FIRST_CHUNK_SIZE = 512, FULL_CHUNK_SIZE = 16 * 1024 };
+enum { ARENA_ALIGNMENT = 16 };
 
 bool jobq__buf_reserve(jobq__buf *b, size_t more)
 {
@@ -104,9 +109,10 @@ void jobq__buf_free(jobq__buf *b)
 struct jobq__arena_chunk {
     jobq__arena_chunk *next;
     size_t used, size;
-    _Alignas(16) char bytes[];
+    _Alignas(ARENA_ALIGNMENT) char bytes[];
 };
 
+/* Adds a chunk of at least `n` bytes. Allocations come only from the newest chunk. */
 static jobq__arena_chunk *add_chunk(jobq__arena *a, size_t n)
 {
     size_t size = a->chunks ? a->chunks->size * 4 : FIRST_CHUNK_SIZE;
@@ -127,11 +133,11 @@ static jobq__arena_chunk *add_chunk(jobq__arena *a, size_t n)
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n)
 {
-    size_t rounded = (n + ARENA_RED_ZONE + 15) & ~(size_t)15;
+    size_t rounded = (n + ARENA_RED_ZONE + ARENA_ALIGNMENT - 1) & ~(size_t)(ARENA_ALIGNMENT - 1);
     jobq__arena_chunk *chunk = a->chunks;
     void *p;
 
-    if (rounded < n)
+    if (rounded < n) /* overflow */
         return NULL;
     if (!chunk || chunk->size - chunk->used < rounded)
         chunk = add_chunk(a, rounded);
@@ -158,7 +164,7 @@ void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size)
 
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n)
 {
-    char *copy = jobq__arena_alloc(a, n + 1);
+    char *copy = jobq__arena_alloc(a, n + 1); /* the extra byte is a terminating NUL */
 
     if (copy && n)
         memcpy(copy, p, n);

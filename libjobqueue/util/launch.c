@@ -34,7 +34,7 @@ typedef struct {
 } string_list;
 
 static string_list arguments, environment;
-/* Each path is empty if it is unknown. */
+/* An unknown path is empty, except that `directory` is then ".". */
 static char program[PATH_MAX];     /* Linux: the path that was passed to exec, possibly a script */
 static char interpreter[PATH_MAX]; /* other systems: a replacement for argv[0], set by Python */
 static char directory[PATH_MAX];   /* the working directory, with symbolic links resolved */
@@ -50,7 +50,8 @@ static void copy_list(string_list *list, char *const *strings)
     for (size_t i = 0; strings && strings[i]; i++) {
         /* To prepare for setting a process title, PHP replaces the pointers in argv with an empty
          * string. The original text is still in memory at `next`, behind the previous argument. */
-        const char *string = list == &arguments && !strings[i][0] ? next : strings[i];
+        const bool is_blanked_argument = list == &arguments && strings[i][0] == '\0';
+        const char *string = is_blanked_argument ? next : strings[i];
         const size_t n = strlen(string) + 1;
 
         if (n >= sizeof(list->text) - list->size)
@@ -125,23 +126,31 @@ void jobq_worker_set_interpreter(const char *path)
 static char **to_array(string_list *list)
 {
     size_t count = 0;
+    char *string = list->text;
     char **array;
 
-    for (size_t i = 0; i < list->size; i += strlen(list->text + i) + 1)
+    if (!list->known)
+        return NULL;
+    for (size_t offset = 0; offset < list->size; offset += strlen(list->text + offset) + 1)
         count++;
-    array = list->known ? jobq__zalloc((count + 2) * sizeof(*array)) : NULL;
-    for (size_t i = 0, k = 0; array && k < count; i += strlen(list->text + i) + 1)
-        array[k++] = list->text + i;
+    array = jobq__zalloc((count + 2) * sizeof(*array)); /* with the extra string and NULL */
+    if (!array)
+        return NULL;
+    for (size_t i = 0; i < count; i++) {
+        array[i] = string;
+        string += strlen(string) + 1;
+    }
     return array;
 }
 
+/* Returns the arguments as the executable received them, such as "/usr/bin/php ./worker -v". */
 char **jobq__launch_arguments(void)
 {
-    char **words = arguments.size ? to_array(&arguments) : NULL;
+    char **argv = arguments.size ? to_array(&arguments) : NULL;
 
-    if (words && interpreter[0])
-        words[0] = interpreter;
-    return words;
+    if (argv && interpreter[0])
+        argv[0] = interpreter;
+    return argv;
 }
 
 const char *jobq__launch_executable(char *path, size_t size)
@@ -152,38 +161,39 @@ const char *jobq__launch_executable(char *path, size_t size)
 /* Returns the number of arguments that came from a #! line: the kernel starts a script as
  * "INTERPRETER [OPTION] SCRIPT ARGUMENT...". A restart leaves them out, because a newly deployed
  * script may name another interpreter, such as that of its own virtualenv. */
-static size_t count_interpreter_words(char *const *words)
+static size_t count_interpreter_arguments(char *const *argv)
 {
-    for (size_t i = 0; i <= 2 && words[i] && program[0]; i++)
-        if (strcmp(words[i], program) == 0)
+    for (size_t i = 0; i <= 2 && argv[i] && program[0]; i++)
+        if (strcmp(argv[i], program) == 0)
             return i;
     return 0;
 }
 
+/* Returns the command as the parent gave it, such as "./worker -v", and the path for execvp. */
 char **jobq__launch_command(const char **program_out)
 {
-    char **words = jobq__launch_arguments();
-    size_t skipped;
+    char **argv = jobq__launch_arguments();
+    size_t kept = 0;
 
-    if (!words)
+    if (!argv)
         return NULL;
-    skipped = count_interpreter_words(words);
-    for (size_t i = 0; (words[i] = words[i + skipped]) != NULL; i++)
-        ;
-    *program_out = program[0] ? program : words[0];
-    return words;
+    for (size_t i = count_interpreter_arguments(argv); argv[i]; i++)
+        argv[kept++] = argv[i];
+    argv[kept] = NULL;
+    *program_out = program[0] ? program : argv[0];
+    return argv;
 }
 
 /* Returns the original environment, with `entry` ("NAME=value") added or replaced. */
 char **jobq__launch_environment(char *entry)
 {
-    const size_t prefix = strcspn(entry, "=") + 1;
+    const size_t prefix_length = strcspn(entry, "=") + 1;
     char **entries = to_array(&environment);
     size_t i = 0;
 
     if (!entries)
         return NULL;
-    while (entries[i] && strncmp(entries[i], entry, prefix) != 0)
+    while (entries[i] && strncmp(entries[i], entry, prefix_length) != 0)
         i++;
     entries[i] = entry;
     return entries;

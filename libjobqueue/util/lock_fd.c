@@ -36,6 +36,7 @@ int jobq__lock_fd_set(int fd, int type, off_t start, off_t length)
     return fcntl(fd, F_OFD_SETLK, &lock);
 }
 
+/* Returns the type of another owner's lock on the range, F_UNLCK if there is none, or -1. */
 int jobq__lock_fd_test(int fd, off_t start, off_t length)
 {
     struct flock lock = {
@@ -91,16 +92,24 @@ static int take_idle_fd(const char *path, int access_mode)
     return fd;
 }
 
+/* Opens /dev/null in place of a closed stdin, stdout or stderr (open() takes the lowest free
+ * number). A database could otherwise get the number 2, and error messages would overwrite it. */
+static bool occupy_standard_fds(void)
+{
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDONLY) < 0)
+            return false;
+    return true;
+}
+
 int jobq__lock_fd_open(const char *path, int flags, mode_t mode)
 {
-    int fd = take_idle_fd(path, flags & O_ACCMODE);
+    const int fd = take_idle_fd(path, flags & O_ACCMODE);
 
     if (fd >= 0)
         return fd;
-    /* Occupy closed standard descriptors, or output to stderr would overwrite the file. */
-    for (fd = 0; fd <= STDERR_FILENO; fd++)
-        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDONLY) < 0)
-            return -1;
+    if (!occupy_standard_fds())
+        return -1;
     return open(path, flags | O_CLOEXEC, mode);
 }
 
@@ -110,8 +119,10 @@ int jobq__lock_fd_open(const char *path, int flags, mode_t mode)
  * descriptor cannot take a write lock, so it only tests for locks. */
 static bool try_close(int fd, int access_mode)
 {
-    if (access_mode == O_RDONLY ? jobq__lock_fd_test(fd, 0, 0) != F_UNLCK
-                                : jobq__lock_fd_set(fd, F_WRLCK, 0, 0) != 0)
+    const bool is_locked = access_mode == O_RDONLY ? jobq__lock_fd_test(fd, 0, 0) != F_UNLCK
+                                                   : jobq__lock_fd_set(fd, F_WRLCK, 0, 0) != 0;
+
+    if (is_locked)
         return false;
     close(fd);
     return true;
@@ -124,14 +135,14 @@ void jobq__lock_fd_release(int fd)
 
     jobq__lock_fd_set(fd, F_UNLCK, 0, 0);
     pthread_mutex_lock(&idle_mutex);
-    /* Prune the idle list. Close the descriptors whose file is no longer locked, and forget those
-     * that the application has closed, whose number now belongs to `fd` or to another file, or is
-     * free. */
+    /* Close the idle descriptors whose file is no longer locked. */
     for (idle_fd **link = &idle_list; *link;) {
         const idle_fd *idle = *link;
+        /* If `fd` has the number of an idle descriptor, that one must have been closed. */
+        const bool was_closed_by_application =
+            idle->fd == fd || !jobq__fd_is(idle->fd, &idle->file);
 
-        if (idle->fd == fd || !jobq__fd_is(idle->fd, &idle->file) ||
-            try_close(idle->fd, idle->access_mode))
+        if (was_closed_by_application || try_close(idle->fd, idle->access_mode))
             remove_entry(link);
         else
             link = &(*link)->next;

@@ -27,6 +27,7 @@
 #define JOBQ__LINUX 0
 #endif
 
+/* The library uses Linux's names. These are their equivalents on other systems. */
 #ifdef __APPLE__
 #include <crt_externs.h>
 #include <libkern/OSByteOrder.h>
@@ -74,6 +75,13 @@ int jobq__os_allocate(int fd, int64_t size);
  * Fallback: recognizes only NFS and SMB, on macOS and FreeBSD. Other types are 0. */
 int jobq__os_file_system_type(const char *path, uint32_t *type_out);
 
+#ifndef F_OFD_SETLK
+#define F_OFD_SETLK (-1) /* fcntl() then fails with EINVAL */
+#define F_OFD_GETLK (-1)
+#endif
+/* Whether the system has open file description locks. Linux and macOS do, but FreeBSD does not. */
+#define JOBQ__HAS_FD_LOCKS (F_OFD_SETLK != -1)
+
 /* ---- time and randomness --------------------------------------------------------------------- */
 
 /* The time since boot, including system suspend. Fallback: suspend may be excluded. */
@@ -94,10 +102,10 @@ typedef struct {
 #if JOBQ__LINUX
     timer_t id;
 #else
-    pthread_t helper, target;
-    pid_t owner;
+    pthread_t helper, target; /* the helper sends the signal to the target */
+    pid_t owner;              /* the process in which the helper runs */
     int signal_number;
-    _Atomic int64_t due_ms, repeat_ms;
+    _Atomic int64_t due_ms, repeat_ms; /* due_ms is INT64_MAX while the timer is not set */
     _Atomic bool stopping;
 #endif
 } jobq__os_timer;
@@ -147,15 +155,11 @@ int64_t jobq__os_resident_kb_of(pid_t pid);
  * to it. Elsewhere it receives JOBQ__EXIT_STATUS_UNKNOWN. */
 enum { JOBQ__EXIT_STATUS_UNKNOWN = INT32_MIN };
 bool jobq__os_on_exit(void (*handler)(int status));
-bool jobq__os_stdout_is_unbuffered(void);
-/* Whether the system has open file description locks. Linux and macOS do, but FreeBSD does not. */
-#ifndef F_OFD_SETLK
-#define F_OFD_SETLK (-1) /* fcntl() then fails with EINVAL */
-#define F_OFD_GETLK (-1)
-#endif
-#define JOBQ__HAS_FD_LOCKS (F_OFD_SETLK != -1)
 
+bool jobq__os_stdout_is_unbuffered(void);
+/* Like memchr(), but finds the last occurrence. */
 void *jobq__memrchr(const void *p, int byte, size_t n);
+
 /* A condition variable whose deadline is a time of CLOCK_MONOTONIC. The wait returns an errno. */
 void jobq__os_cond_init(pthread_cond_t *cond);
 int jobq__os_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, const struct timespec *until);

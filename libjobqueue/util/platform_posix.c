@@ -149,8 +149,7 @@ int jobq__os_allocate(int fd, int64_t size)
 {
     (void)fd;
     (void)size;
-    errno = ENOTSUP;
-    return -1;
+    return unsupported();
 }
 
 int jobq__os_file_system_type(const char *path, uint32_t *type_out)
@@ -161,9 +160,12 @@ int jobq__os_file_system_type(const char *path, uint32_t *type_out)
 
     if (statfs(path, &fs) != 0)
         return -1;
-    *type_out = strcmp(fs.f_fstypename, "nfs") == 0     ? NFS_MAGIC
-                : strcmp(fs.f_fstypename, "smbfs") == 0 ? SMB_MAGIC
-                                                        : 0;
+    if (strcmp(fs.f_fstypename, "nfs") == 0)
+        *type_out = NFS_MAGIC;
+    else if (strcmp(fs.f_fstypename, "smbfs") == 0)
+        *type_out = SMB_MAGIC;
+    else
+        *type_out = 0;
     return 0;
 #else
     struct stat st;
@@ -294,7 +296,7 @@ static void *watch_parent(void *argument)
     (void)argument;
     while (getppid() == watched_parent)
         sleep_us(PARENT_POLL_US);
-    kill(getpgrp() == getpid() ? 0 : getpid(), SIGKILL);
+    kill(getpgrp() == getpid() ? 0 : getpid(), SIGKILL); /* 0 means the group */
     return NULL;
 }
 
@@ -400,8 +402,9 @@ char jobq__process_state(int id)
 
     if (id <= 0 || (kill(id, 0) != 0 && errno == ESRCH))
         return '\0';
-    return waitid(P_PID, (id_t)id, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid ? 'Z'
-                                                                                           : 'S';
+    if (waitid(P_PID, (id_t)id, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid)
+        return 'Z';
+    return 'S';
 }
 
 void jobq__process_unshare_file_positions(void)

@@ -32,9 +32,10 @@ static int each_entry(const char *path, bool lists_fds, jobq__process_visitor vi
         return 0;
     while (rc == 0 && (entry = readdir(directory))) {
         const int id = (int)strtol(entry->d_name, NULL, 10);
+        const bool is_number = entry->d_name[0] >= '0' && entry->d_name[0] <= '9';
+        const bool is_own_fd = lists_fds && id == dirfd(directory);
 
-        if (entry->d_name[0] >= '0' && entry->d_name[0] <= '9' &&
-            !(lists_fds && id == dirfd(directory)))
+        if (is_number && !is_own_fd)
             rc = visit(user_data, id);
     }
     closedir(directory);
@@ -66,6 +67,8 @@ int jobq__process_thread_count(void)
     return count;
 }
 
+/* Returns the letter that `ps` shows for a process or thread, or NUL if it does not exist. The path
+ * below is valid for both kinds of id. */
 char jobq__process_state(int id)
 {
     char path[64], status[256]; /* "ID (NAME) STATE ..." */
@@ -112,7 +115,7 @@ char *jobq__process_title(size_t *size_out)
 
     *size_out = 0;
     jobq__read_file("/proc/self/stat", line, sizeof(line));
-    p = strrchr(line, ')');
+    p = strrchr(line, ')'); /* the end of FIELD_COMM, the name, which may contain spaces */
     for (int field = FIELD_COMM; p && field < FIELD_ARG_START; field++)
         p = strchr(p + 1, ' ');
     start = p ? strtoul(p, &p, 10) : 0;

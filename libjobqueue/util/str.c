@@ -27,15 +27,21 @@ int jobq__hex_digit(char c)
 
 bool jobq__percent_decode(char *text)
 {
-    for (const char *p = text; (*text = *p) != '\0'; p++, text++)
+    char *out = text;
+
+    for (const char *p = text; *p; p++, out++) {
+        *out = *p;
         if (*p == '%') {
-            const int high = jobq__hex_digit(p[1]), low = high < 0 ? -1 : jobq__hex_digit(p[2]);
+            const int high = jobq__hex_digit(p[1]);
+            const int low = high < 0 ? -1 : jobq__hex_digit(p[2]);
 
             if (low < 0 || high + low == 0) /* not two hexadecimal digits, or %00 */
                 return false;
-            *text = (char)(high * 16 + low);
+            *out = (char)(high * 16 + low);
             p += 2;
         }
+    }
+    *out = '\0';
     return true;
 }
 
@@ -43,11 +49,11 @@ bool jobq__str_int(const char *p, size_t n, int64_t *out)
 {
     char text[24];
     char *end;
-    size_t i = n > 0 && p[0] == '-';
+    const size_t sign_length = n > 0 && p[0] == '-' ? 1 : 0;
 
-    if (n == i || n >= sizeof(text))
+    if (n == sign_length || n >= sizeof(text))
         return false;
-    for (; i < n; i++)
+    for (size_t i = sign_length; i < n; i++)
         if (p[i] < '0' || p[i] > '9')
             return false;
     memcpy(text, p, n);
@@ -114,27 +120,40 @@ void jobq__str_put_double(char out[40], int digits, double value)
     jobq__format(out, 40, "%.*g", digits, value);
 }
 
+/* Unlike jobq__str_double, this does not validate the text. */
 double jobq__str_to_double(const char *text)
 {
     pthread_once(&c_locale_once, create_c_locale);
     return strtod_l(text, NULL, c_locale);
 }
 
-bool jobq__str_size(const char *text, int64_t *bytes_out)
+/* Ignores case. Returns 1 for "", and 0 for an unknown unit. */
+static double bytes_per_unit(const char *unit)
 {
     static const struct {
         const char *name;
         double bytes;
     } units[] = {{"B", 1},         {"kB", 1e3},      {"MB", 1e6},     {"GB", 1e9},
                  {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}};
-    const size_t n = strspn(text, "0123456789.");
-    const char *unit = text + n + (text[n] == ' ');
-    double number, factor = *unit ? 0 : 1; /* stays 0 for an unknown unit, which fails below */
+    const size_t n = strlen(unit);
 
+    if (n == 0)
+        return 1;
+    /* strcasecmp depends on the locale. With equal lengths, "contains" means "equals". */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++)
-        if (strlen(unit) == strlen(units[i].name) &&
-            jobq__str_icontains(unit, strlen(unit), units[i].name))
-            factor = units[i].bytes;
+        if (n == strlen(units[i].name) && jobq__str_icontains(unit, n, units[i].name))
+            return units[i].bytes;
+    return 0;
+}
+
+/* Parses a size of at least one byte, such as "5000", "100kB" or "1.5 MiB". */
+bool jobq__str_size(const char *text, int64_t *bytes_out)
+{
+    const size_t n = strspn(text, "0123456789.");
+    const char *unit = text[n] == ' ' ? text + n + 1 : text + n;
+    const double factor = bytes_per_unit(unit);
+    double number;
+
     if (!jobq__str_double(text, n, &number) || number * factor < 1 || number * factor > 1e18)
         return false;
     *bytes_out = (int64_t)(number * factor + 0.5);

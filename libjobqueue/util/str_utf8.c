@@ -85,6 +85,8 @@ bool jobq__utf8_valid(const char *p, size_t n)
     return true;
 }
 
+/* Returns the length of the longest prefix of at most `max` bytes that does not split a character.
+ * If no character starts within four bytes of `max`, the text is invalid and is cut at `max`. */
 size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
 {
     size_t cut = max;
@@ -96,6 +98,8 @@ size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
     return is_continuation((unsigned char)p[cut]) ? max : cut;
 }
 
+/* Copies as much text as fits, for display. A control character becomes a space, and an invalid
+ * byte becomes "?". Returns the length of the copy. */
 size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
 {
     size_t used = 0;
@@ -111,7 +115,7 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
         else if (step == 1)
             out[used++] = c < 0x20 || c == 0x7f ? ' ' : (char)c;
         else if (step == 2 && c == 0xc2 && (unsigned char)p[i + 1] < 0xa0)
-            out[used++] = ' '; /* terminals also interpret C1 control characters */
+            out[used++] = ' '; /* U+0080 to U+009F are control characters too */
         else
             for (size_t k = 0; k < step; k++)
                 out[used++] = p[i + k];
@@ -122,24 +126,28 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
     return used;
 }
 
+/* Copies as much text as fits, for storage. Invalid bytes, and ASCII control characters other than
+ * newline and tab, become "\xNN". Returns the length of the copy. */
 size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out)
 {
+    enum { ESCAPE_LENGTH = 4 };
     size_t used = 0, i = 0;
 
     while (i < n) {
         size_t step = jobq__utf8_step(p + i, n - i);
         unsigned char c = (unsigned char)p[i];
-        bool raw = step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
+        bool is_safe =
+            step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
 
-        if (used + (raw ? step : 4) >= size)
+        if (used + (is_safe ? step : ESCAPE_LENGTH) >= size)
             break;
-        if (raw) {
+        if (is_safe) {
             memcpy(out + used, p + i, step);
             used += step;
             i += step;
         } else {
-            snprintf(out + used, 5, "\\x%02x", c);
-            used += 4;
+            snprintf(out + used, ESCAPE_LENGTH + 1, "\\x%02x", c);
+            used += ESCAPE_LENGTH;
             i++;
         }
     }

@@ -14,7 +14,8 @@
 
 /* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
  * Its formats are "s" (string), "p" (string without NUL), "l" (int) and "d" (float); "!" allows
- * null. */
+ * null. read_arguments() skips an allowed null, so "!" only makes a type error say "?int" instead
+ * of "int", and `is_null` is never needed. */
 
 static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
                                jobq_argument *out)
@@ -87,9 +88,11 @@ static zend_result read_argument(php_jobq_admin_call *call, const jobq_parameter
         out->id_count = 1;
         return read_string(parameter, position, value, out);
     case JOBQ_ARGUMENT_BOOL: /* not coerced, because "no" would be true */
+        if (Z_TYPE_P(value) != IS_TRUE && Z_TYPE_P(value) != IS_FALSE) {
+            return reject_type(position, "bool", value);
+        }
         out->integer = Z_TYPE_P(value) == IS_TRUE;
-        return out->integer || Z_TYPE_P(value) == IS_FALSE ? SUCCESS
-                                                           : reject_type(position, "bool", value);
+        return SUCCESS;
     case JOBQ_ARGUMENT_EXACT_INT: /* not coerced: 0.9 would become 0, which means unlimited */
         return Z_TYPE_P(value) == IS_LONG ? read_int(parameter, position, value, out)
                                           : reject_type(position, "int", value);
@@ -110,11 +113,12 @@ static void read_arguments(php_jobq_admin_call *call, zend_execute_data *execute
         const jobq_parameter *parameter = jobq_operation_parameter(call->operation, i);
         const uint32_t position = first_position + i;
         zval *value = position <= ZEND_NUM_ARGS() ? ZEND_CALL_ARG(execute_data, position) : NULL;
+        const bool is_omitted = !value || (parameter->is_nullable && Z_TYPE_P(value) == IS_NULL);
         if (parameter->type == JOBQ_ARGUMENT_OPTIONS) { /* a limit's options, as named arguments */
             call->options =
                 php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
             call->arguments[i] = (jobq_argument){.is_set = true, .options = call->options};
-        } else if (value && !(parameter->is_nullable && Z_TYPE_P(value) == IS_NULL)) {
+        } else if (!is_omitted) {
             read_argument(call, parameter, position, value, &call->arguments[i]);
         }
     }

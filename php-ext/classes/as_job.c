@@ -61,7 +61,9 @@ static zend_result instantiate(zend_class_entry *ce, zend_attribute *attribute, 
         if (zend_get_attribute_value(&value, attribute, i, ce) == FAILURE) {
             break;
         }
-        ZVAL_COPY_VALUE(php_jobq_add_null(&arguments, attribute->args[i].name, i), &value);
+        /* A named argument is stored under its name, and a positional one under its index. */
+        zval *argument = php_jobq_add_null(&arguments, attribute->args[i].name, i);
+        ZVAL_COPY_VALUE(argument, &value);
     }
     if (!EG(exception)) {
         php_jobq_construct(as_job_ce, Z_ARRVAL(arguments), out);
@@ -121,6 +123,7 @@ static zend_result set_options(jobq_conf *conf, php_jobq_as_job *attribute, cons
     return SUCCESS;
 }
 
+/* Returns the options with which a worker registers the class, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
@@ -142,7 +145,7 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
                                      php_jobq_as_job *attribute, int field, const zval *payload)
 {
     const zval *parameter = OBJ_PROP_NUM(attribute, field);
-    const zval *prefix = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
+    const zval *key_prefix = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
@@ -158,7 +161,7 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
     }
 
     zend_string *string = zval_get_string(value);
-    zend_string *key = zend_string_concat3(Z_STRVAL_P(prefix), Z_STRLEN_P(prefix), ":", 1,
+    zend_string *key = zend_string_concat3(Z_STRVAL_P(key_prefix), Z_STRLEN_P(key_prefix), ":", 1,
                                            ZSTR_VAL(string), ZSTR_LEN(string));
     int rc = jobq_conf_set(jobq_message_options(message), field_names[field], ZSTR_VAL(key),
                            ZSTR_LEN(key));
@@ -225,10 +228,15 @@ static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_J
                                       PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
 enum { SCHEDULE_FIELD_COUNT = JOBQ_ARRAY_LENGTH(schedule_fields) };
 
+static bool is_set(php_jobq_as_job *attribute, int field)
+{
+    return Z_TYPE_P(OBJ_PROP_NUM(attribute, field)) > IS_NULL; /* neither undefined nor null */
+}
+
 static bool has_schedule(php_jobq_as_job *attribute)
 {
     for (int i = 0; i < SCHEDULE_FIELD_COUNT; i++) {
-        if (Z_TYPE_P(OBJ_PROP_NUM(attribute, schedule_fields[i])) > IS_NULL) {
+        if (is_set(attribute, schedule_fields[i])) {
             return true;
         }
     }
@@ -243,8 +251,8 @@ static zend_result fill_scheduled_message(jobq_message *message, const zend_clas
     zval payload;
     const bool requires_arguments =
         ce->constructor && ce->constructor->common.required_num_args > 0;
-    const bool refers_to_argument = Z_TYPE_P(PHP_JOBQ_AS(attribute, UNIQUE)) > IS_NULL ||
-                                    Z_TYPE_P(PHP_JOBQ_AS(attribute, GROUP)) > IS_NULL;
+    const bool refers_to_argument =
+        is_set(attribute, PHP_JOBQ_AS_UNIQUE) || is_set(attribute, PHP_JOBQ_AS_GROUP);
     if (requires_arguments || refers_to_argument) {
         return php_jobq_throw_usage(
             "#[AsJob] of class %s: a declared schedule passes no arguments, so the class cannot "

@@ -70,7 +70,7 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
     if (!ce) { /* no object is to be built */
         ZVAL_COPY(out, value);
         if (Z_TYPE_P(value) == IS_LONG && !php_jobq_accepts_unchanged(declared, value)) {
-            convert_to_double(out);
+            convert_to_double(out); /* the check below fails unless the type accepts a float */
         }
         state->payload_mismatch = !php_jobq_accepts_unchanged(declared, out);
         return state->payload_mismatch ? php_jobq_reject_type(declared, value, location, "")
@@ -101,8 +101,8 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     array_init_size(out, zend_hash_num_elements(array));
     ZEND_HASH_FOREACH_KEY_VAL (array, index, key, element) {
         php_jobq_path inner = php_jobq_subpath(location, key, index);
-        if (build_value(declared, element, &inner, php_jobq_add_null(out, key, index), state) ==
-            FAILURE) {
+        zval *built = php_jobq_add_null(out, key, index); /* a new element, to be filled in */
+        if (build_value(declared, element, &inner, built, state) == FAILURE) {
             return FAILURE;
         }
     }
@@ -125,6 +125,7 @@ static zend_result build_value_or_array(const php_jobq_declared *declared, zval 
                : build_value(declared, value, location, out, state);
 }
 
+/* The entry point for a single value with a declared type, such as a stored result. */
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out)
 {
@@ -160,8 +161,12 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
             return php_jobq_reject_value(&location, "the constructor of %s has no such parameter",
                                          ZSTR_VAL(ce->name));
         }
-        if (!php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key)) &&
-            zend_hash_add_empty_element(&state->logged_keys, key)) {
+        if (php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key))) {
+            continue;
+        }
+        const bool is_first_occurrence =
+            zend_hash_add_empty_element(&state->logged_keys, key) != NULL;
+        if (is_first_occurrence) {
             php_jobq_log(
                 "jobqueue: job %s: ignoring the payload key \"%.200s\": the constructor of %s has "
                 "no such parameter",
@@ -173,6 +178,7 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
     return SUCCESS;
 }
 
+/* Does what `$out = new Class(...$arguments)` does. */
 zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)
 {
     if (object_init_ex(out, ce) == FAILURE) {
@@ -214,6 +220,7 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
     return result;
 }
 
+/* The entry point for a job. *mismatch_out receives build_state.payload_mismatch. */
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
                                   bool *mismatch_out)
 {

@@ -49,9 +49,7 @@ static void keep_as_map(zval *map)
     }
 }
 
-/* Returns whether the value goes to the encoder unchanged. That holds for all but objects. An
- * object goes unchanged only if the declared type accepts any object, and so names no class to
- * rebuild. */
+/* Returns whether the value goes to the encoder unchanged, instead of being flattened here. */
 static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *value,
                                php_jobq_object_policy policy)
 {
@@ -59,11 +57,14 @@ static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *va
         return true;
     }
     if (!php_jobq_accepts_unchanged(declared, value)) {
-        return false;
+        return false; /* the type names the classes that it accepts */
     }
+
+    /* The type is `mixed`, `object` or missing, so the worker has no class to rebuild. */
     if (policy != PHP_JOBQ_ANY_ENCODABLE) {
         return true; /* check_policy() decides */
     }
+    /* The encoder knows these two kinds. flatten_value() rejects the others. */
     const php_jobq_class_kind kind = php_jobq_class_kind_of(Z_OBJCE_P(value));
     const bool is_backed = Z_OBJCE_P(value)->enum_backing_type != IS_UNDEF;
     return kind == PHP_JOBQ_CLASS_BUILT_IN || (kind == PHP_JOBQ_CLASS_ENUM && is_backed);
@@ -114,7 +115,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
                                     ", which is stored like another member of that type");
     }
     if (kind == PHP_JOBQ_CLASS_VALUE_OBJECT) {
-        keep_as_map(out);
+        keep_as_map(out); /* only now, because the check above needs an array */
     }
     return SUCCESS;
 }
@@ -134,7 +135,7 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
         ZVAL_COPY_DEREF(&element, entry);
         zend_result result;
         if (Z_TYPE(element) == IS_OBJECT) {
-            zval *flattened = php_jobq_add_null(out, key, index);
+            zval *flattened = php_jobq_add_null(out, key, index); /* a new element to fill in */
             result = flatten_value(declared, &element, &inner, flattened, policy);
         } else {
             result = php_jobq_reject_type(declared, &element, &inner, "");

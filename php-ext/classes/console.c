@@ -13,11 +13,13 @@
 
 #include <unistd.h>
 
+enum { EXIT_USAGE = 2 };
+
 /* Prints a usage error to stderr and returns its exit code. */
 static int usage_error(const char *fmt, const char *argument)
 {
     dprintf(STDERR_FILENO, fmt, argument);
-    return 2;
+    return EXIT_USAGE;
 }
 
 /* ---- --bootstrap=FILE ------------------------------------------------------------------------ */
@@ -81,6 +83,7 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
             bootstrap_file);
     }
     *worker_out = php_jobq_worker_from(Z_OBJ_P(object))->worker;
+    /* This throws if the Worker is unusable, as when its constructor was not called. */
     return php_jobq_worker_get(object) ? 0 : JOBQ_ECALLBACK;
 }
 
@@ -96,7 +99,7 @@ static int work(void *user_data, const char *bootstrap_file, const char *dsn,
     if (!bootstrap_file) {
         set_default_dsn(dsn); /* for queues that handlers create */
     }
-    php_jobq_reload_report();
+    php_jobq_reload_report(); /* tells --reload which files to watch */
     int code = php_jobq_run(php_jobq_worker_get(user_data), queues, count, overrides, &output);
     /* Options that contradict each other are found only when the worker starts. */
     if (EG(exception) && EG(exception)->ce == zend_ce_value_error) {
@@ -165,6 +168,7 @@ ZEND_METHOD(JobQueue_Console, run)
         .size = sizeof(console),
         .program = program_name(argv.names[0]),
         .user_data = given_worker ? given_worker : &loaded_worker,
+        /* The option that says where the Worker comes from: --bootstrap=FILE. */
         .source_option = given_worker ? NULL : "bootstrap",
         .source_placeholder = "FILE",
         .source_help = "a PHP file that returns a JobQueue\\Worker",
@@ -173,11 +177,10 @@ ZEND_METHOD(JobQueue_Console, run)
         .work = work,
         .runtime = "php " PHP_VERSION,
     };
-    /* Hiding DSN passwords from ps overwrites the process's argv, which a web server may still
-     * need. */
+    /* These calls change the whole process, which must not happen inside a web server. */
     if (strcmp(sapi_module.name, "cli") == 0) {
-        jobq_mask_process_title();
-        php_jobq_signals_keep_nohup();
+        jobq_mask_process_title();     /* overwrites DSN passwords in argv, to hide them from ps */
+        php_jobq_signals_keep_nohup(); /* under nohup, undoes PHP's handler for SIGHUP */
     }
 
     RETVAL_LONG(output ? run_captured(&console, &argv, output)
@@ -186,6 +189,7 @@ ZEND_METHOD(JobQueue_Console, run)
     php_jobq_names_free(&argv);
 }
 
+/* Lets the work commands of Laravel and Symfony parse "1h30m" as this command line does. */
 ZEND_METHOD(JobQueue_Internal_WorkerInternals, parseDuration)
 {
     zend_string *option, *value;

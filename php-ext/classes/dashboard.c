@@ -23,7 +23,7 @@ ZEND_METHOD(JobQueue_Dashboard, __construct)
     ZEND_PARSE_PARAMETERS_END();
     zend_object *self = Z_OBJ_P(ZEND_THIS);
     zend_update_property(self->ce, self, ZEND_STRL("queue"), queue);
-    if (EG(exception)) {
+    if (EG(exception)) { /* the constructor was called twice, and the property is readonly */
         RETURN_THROWS();
     }
     zend_update_property_bool(self->ce, self, ZEND_STRL("readOnly"), read_only);
@@ -132,9 +132,11 @@ ZEND_METHOD(JobQueue_Dashboard, whyNotLocal)
         Z_PARAM_PATH_STR(address)
         Z_PARAM_ARRAY_HT(headers)
     ZEND_PARSE_PARAMETERS_END();
-    bool is_local = jobq_dashboard_check_local(NULL, ZSTR_VAL(address)) == 0;
+    bool is_local = jobq_dashboard_check_local(/* header */ NULL, ZSTR_VAL(address)) == 0;
     ZEND_HASH_FOREACH_STR_KEY_VAL (headers, name, values) {
-        is_local = is_local && (!name || is_local_header(ZSTR_VAL(name), values));
+        if (is_local && name) {
+            is_local = is_local_header(ZSTR_VAL(name), values);
+        }
     }
     ZEND_HASH_FOREACH_END();
     if (!is_local) {

@@ -36,8 +36,8 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
 {
     zval *seconds, *previous = NULL;
     zend_string *message = NULL;
-    int64_t ms;
-    php_jobq_accept_interval(execute_data, 1);
+    int64_t ms;                                /* unused: the conversion only validates the delay */
+    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval to seconds */
     ZEND_PARSE_PARAMETERS_START(1, 3)
         Z_PARAM_NUMBER(seconds)
         Z_PARAM_OPTIONAL
@@ -110,7 +110,7 @@ void php_jobq_recorded_exception_make(zval *out, const jobq_info *info)
     set_string(self, ZEND_STRL("location"), location);
     set_string(self, ZEND_STRL("recordedTrace"), trace);
     /* An error without a class, such as a crash, was never an exception. This object stands for it
-     * in error trackers, so it gets the file, line and trace of the place where the job was. */
+     * in error trackers, so it gets the file, line and trace at which the job was interrupted. */
     if (!class_name) {
         php_jobq_trace_apply(self, location, trace);
     }
@@ -123,6 +123,7 @@ static const char *find_string(const HashTable *array, const char *key)
     return value && Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : NULL;
 }
 
+/* Gives any exception the file, line and trace of a stored error, and returns that exception. */
 ZEND_METHOD(JobQueue_RecordedException, applyTrace)
 {
     zend_object *exception;
@@ -170,45 +171,46 @@ ZEND_METHOD(JobQueue_StepFailed, __construct)
     php_jobq_error_text_free(&text);
 }
 
+/* Each generated register_class function takes the parent class and the interfaces. */
 void php_jobq_register_exceptions(void)
 {
     php_jobq_ce_exception_interface = register_class_JobQueue_ExceptionInterface(zend_ce_throwable);
     php_jobq_ce_not_retryable = register_class_JobQueue_NotRetryable();
     php_jobq_ce_queue_exception = register_class_JobQueue_QueueException(
         spl_ce_RuntimeException, php_jobq_ce_exception_interface);
-    php_jobq_ce_store_error = register_class_JobQueue_StoreException(php_jobq_ce_queue_exception);
-    php_jobq_ce_outcome_unknown =
-        register_class_JobQueue_OutcomeUnknown(php_jobq_ce_queue_exception);
-    php_jobq_ce_duplicate_job = register_class_JobQueue_DuplicateJob(php_jobq_ce_queue_exception);
-    php_jobq_ce_queue_full = register_class_JobQueue_QueueFull(php_jobq_ce_queue_exception);
-    php_jobq_ce_guard_failed = register_class_JobQueue_GuardFailed(php_jobq_ce_queue_exception);
-    php_jobq_ce_job_dead = register_class_JobQueue_JobDead(php_jobq_ce_queue_exception);
-    php_jobq_ce_action_incomplete =
-        register_class_JobQueue_ActionIncomplete(php_jobq_ce_queue_exception);
-    php_jobq_ce_wait_timeout = register_class_JobQueue_WaitTimeout(php_jobq_ce_queue_exception);
-    php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(php_jobq_ce_queue_exception);
-    php_jobq_ce_payload_error =
-        register_class_JobQueue_PayloadException(php_jobq_ce_queue_exception);
-    php_jobq_ce_not_found = register_class_JobQueue_NotFound(php_jobq_ce_queue_exception);
-    php_jobq_ce_job_timeout = register_class_JobQueue_JobTimeout(php_jobq_ce_queue_exception);
-    php_jobq_ce_job_stop = register_class_JobQueue_JobStop(php_jobq_ce_queue_exception);
-    php_jobq_ce_recorded_error =
-        register_class_JobQueue_RecordedException(php_jobq_ce_queue_exception);
-    php_jobq_ce_uncommitted = register_class_JobQueue_UncommittedTransaction(
-        php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
-    php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
-    php_jobq_ce_step_exception = register_class_JobQueue_StepException(php_jobq_ce_queue_exception,
-                                                                       php_jobq_ce_not_retryable);
-    php_jobq_ce_invalid_step_value = register_class_JobQueue_InvalidStepValue(
-        php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
-    php_jobq_ce_invalid_secret = register_class_JobQueue_InvalidSecret(php_jobq_ce_queue_exception,
-                                                                       php_jobq_ce_not_retryable);
+
+    zend_class_entry *base = php_jobq_ce_queue_exception;
+    php_jobq_ce_store_error = register_class_JobQueue_StoreException(base);
+    php_jobq_ce_outcome_unknown = register_class_JobQueue_OutcomeUnknown(base);
+    php_jobq_ce_duplicate_job = register_class_JobQueue_DuplicateJob(base);
+    php_jobq_ce_queue_full = register_class_JobQueue_QueueFull(base);
+    php_jobq_ce_guard_failed = register_class_JobQueue_GuardFailed(base);
+    php_jobq_ce_job_dead = register_class_JobQueue_JobDead(base);
+    php_jobq_ce_action_incomplete = register_class_JobQueue_ActionIncomplete(base);
+    php_jobq_ce_wait_timeout = register_class_JobQueue_WaitTimeout(base);
+    php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(base);
+    php_jobq_ce_payload_error = register_class_JobQueue_PayloadException(base);
+    php_jobq_ce_not_found = register_class_JobQueue_NotFound(base);
+    php_jobq_ce_job_timeout = register_class_JobQueue_JobTimeout(base);
+    php_jobq_ce_job_stop = register_class_JobQueue_JobStop(base);
+    php_jobq_ce_recorded_error = register_class_JobQueue_RecordedException(base);
+    php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(base);
+
+    /* These also implement NotRetryable. */
+    php_jobq_ce_uncommitted =
+        register_class_JobQueue_UncommittedTransaction(base, php_jobq_ce_not_retryable);
+    php_jobq_ce_step_exception =
+        register_class_JobQueue_StepException(base, php_jobq_ce_not_retryable);
+    php_jobq_ce_invalid_step_value =
+        register_class_JobQueue_InvalidStepValue(base, php_jobq_ce_not_retryable);
+    php_jobq_ce_invalid_secret =
+        register_class_JobQueue_InvalidSecret(base, php_jobq_ce_not_retryable);
+    php_jobq_ce_job_undone = register_class_JobQueue_JobUndone(base, php_jobq_ce_not_retryable);
+    php_jobq_ce_undo_failed = register_class_JobQueue_UndoFailed(base, php_jobq_ce_not_retryable);
+
+    /* These extend StepException. */
     php_jobq_ce_signal_timed_out =
         register_class_JobQueue_SignalTimedOut(php_jobq_ce_step_exception);
     php_jobq_ce_step_failed = register_class_JobQueue_StepFailed(php_jobq_ce_step_exception);
     php_jobq_ce_child_failed = register_class_JobQueue_ChildFailed(php_jobq_ce_step_exception);
-    php_jobq_ce_job_undone =
-        register_class_JobQueue_JobUndone(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
-    php_jobq_ce_undo_failed =
-        register_class_JobQueue_UndoFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
 }
