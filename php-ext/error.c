@@ -11,7 +11,7 @@
 static const struct {
     int code;
     zend_class_entry **ce;
-    const char *subject; /* the property for what the error is about, such as a job's id */
+    const char *subject_property; /* receives what the error is about, such as a job's id */
 } error_classes[] = {
     {JOBQ_ECONNECT, &php_jobq_ce_store_error, NULL},
     {JOBQ_EIO, &php_jobq_ce_store_error, NULL},
@@ -32,11 +32,11 @@ static const struct {
     {JOBQ_EPENDING, &php_jobq_ce_wait_timeout, "id"},
 };
 
-/* Returns the exception class for the error, and its `subject` property or NULL. */
-static zend_class_entry *class_of(const jobq_error *err, const char **subject_out)
+/* Returns the exception class for the error, and its `subject_property` or NULL. */
+static zend_class_entry *class_of(const jobq_error *err, const char **property_out)
 {
     int code = jobq_error_code(err);
-    *subject_out = NULL;
+    *property_out = NULL;
     if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as a bad guard script */
         return zend_ce_value_error;
     }
@@ -46,7 +46,7 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
     }
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(error_classes); i++) {
         if (error_classes[i].code == code) {
-            *subject_out = error_classes[i].subject;
+            *property_out = error_classes[i].subject_property;
             return *error_classes[i].ce;
         }
     }
@@ -71,9 +71,9 @@ void php_jobq_set_error_code(zend_object *exception, const char *error_code)
 /* Creates the exception for `err`, or for the library's last error if `err` is NULL. */
 void php_jobq_error_make(zval *out, const jobq_error *err)
 {
-    const char *subject;
+    const char *subject_property;
     err = err ? err : jobq_error_last();
-    zend_class_entry *ce = class_of(err, &subject);
+    zend_class_entry *ce = class_of(err, &subject_property);
     const char *message = jobq_error_message(err);
     make_exception(out, ce, message, strlen(message));
     if (ce == zend_ce_value_error) {
@@ -83,12 +83,13 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     php_jobq_set_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
     zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), ZEND_STRL("retryable"),
                               jobq_error_is_retryable(err));
-    if (subject) {
+    if (subject_property) {
         const char *value = jobq_error_subject(err);
         if (!*value && ce == php_jobq_ce_payload_error) {
             value = "payload"; /* the path of the whole payload */
         }
-        zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), value);
+        zend_update_property_string(ce, Z_OBJ_P(out), subject_property, strlen(subject_property),
+                                    value);
     }
     if (ce == php_jobq_ce_queue_full) { /* this error has the capacity as its native code */
         zend_update_property_long(ce, Z_OBJ_P(out), ZEND_STRL("capacity"),
@@ -96,6 +97,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     }
 }
 
+/* Throws the library's last error, unless an exception is already pending. */
 zend_result php_jobq_throw_last(void)
 {
     zval exception;
@@ -163,6 +165,7 @@ void php_jobq_throw_lease_lost(void)
                          "the job's lease was lost, so its outcome cannot be stored");
 }
 
+/* Adds context to the message of the pending exception, as in `pool "mail": MESSAGE`. */
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject)
 {
     zval message;

@@ -9,6 +9,8 @@
  *
  * This file also delivers timeouts and stop requests. A signal handler sets the interrupt flag of
  * PHP's virtual machine (VM), which then calls interrupt_vm() where it is safe to throw.
+ *
+ * JQG() accesses the extension's globals. JQG(attempt) is the running job's state, or NULL.
  */
 #ifdef HAVE_CONFIG_H
 #include "config.h"
@@ -186,21 +188,22 @@ static PHP_RINIT_FUNCTION(jobqueue)
 #endif
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
-    ZVAL_UNDEF(&JQG(as_jobs));
+    ZVAL_UNDEF(&JQG(as_jobs)); /* the cache of #[AsJob] attributes */
     JQG(worker_running) = false;
     return SUCCESS;
 }
 
 static PHP_RSHUTDOWN_FUNCTION(jobqueue)
 {
-    if (PG(last_error_file)) { /* `work --reload` waits for a change of the file that failed */
+    /* Have `work --reload` watch the file with the error, so that fixing it restarts the worker. */
+    if (PG(last_error_file)) {
         jobq_console_loaded(ZSTR_VAL(PG(last_error_file)), ZSTR_LEN(PG(last_error_file)));
     }
     if (php_jobq_is_last_error_fatal()) {
         php_jobq_reserved_jobs_report_crash();
     }
     JQG(attempt) = NULL;
-    php_jobq_queues_replace(NULL, NULL, NULL);
+    php_jobq_queues_replace(NULL, NULL, NULL); /* ends a test's redirection of all Queues */
     php_jobq_secret_keys_replace(NULL);
     jobq_reader_free(JQG(reader));
     JQG(reader) = NULL;

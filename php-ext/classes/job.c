@@ -10,7 +10,8 @@
  *
  * The application may keep the object after the attempt has ended. Its pointer to the library's
  * job, job->job, is then NULL. Each require_ function returns the object's C struct if the method
- * may be called now, and otherwise throws and returns NULL.
+ * may be called now, and otherwise throws and returns NULL. log() and the methods that mask
+ * text need none, because their library functions accept a NULL job.
  */
 #include "php_jobqueue.h"
 
@@ -97,19 +98,21 @@ static void make_tags(zval *out, const char *tags)
         return;
     }
     array_init(out);
-    do {
+    for (;;) {
         const size_t length = strcspn(tags, ",");
-
         add_next_index_stringl(out, tags, length);
-        tags += length;
-    } while (*tags++);
+        if (tags[length] == '\0') {
+            return;
+        }
+        tags += length + 1;
+    }
 }
 
 static void make_context(zval *out, const jobq_job *job)
 {
     const char *key, *value;
     size_t key_n, value_n;
-    ZVAL_EMPTY_ARRAY(out);
+    ZVAL_EMPTY_ARRAY(out); /* immutable, but saves an allocation if there is no context */
     for (size_t i = 0; jobq_job_context(job, i, &key, &key_n, &value, &value_n); i++) {
         if (i == 0) {
             array_init(out);
@@ -188,8 +191,8 @@ static php_jobq_job *require_no_outcome(zval *self)
 }
 
 /* Sets the attempt's outcome, and settles a RESERVED job with it. `error`, unless NULL, becomes the
- * job's last error. Does nothing if `job` is NULL, so that it can take the result of a require_
- * function. */
+ * job's last error. With PHP_JOBQ_NO_DELAY, a failed job waits for its usual backoff. Does nothing
+ * if `job` is NULL, so that it can take the result of a require_ function. */
 static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms,
                         zend_object *error)
 {
@@ -213,6 +216,7 @@ static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_m
     job->delay_ms = delay_ms;
 }
 
+/* A release uses no try. With an $error, however, it is a failed attempt with a chosen delay. */
 ZEND_METHOD(JobQueue_Job, release)
 {
     double delay = 0;
@@ -224,14 +228,20 @@ ZEND_METHOD(JobQueue_Job, release)
         Z_PARAM_DOUBLE(delay)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
-        const bool timed_out = error && error->ce == php_jobq_ce_job_timeout;
-        const jobq_outcome failed = timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
-        set_outcome(require_no_outcome(ZEND_THIS), error ? failed : JOBQ_OUTCOME_RELEASED, ms,
-                    error);
+    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == FAILURE) {
+        RETURN_THROWS();
     }
+
+    jobq_outcome outcome = JOBQ_OUTCOME_RELEASED;
+    if (error) {
+        outcome =
+            error->ce == php_jobq_ce_job_timeout ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
+    }
+    set_outcome(require_no_outcome(ZEND_THIS), outcome, ms, error);
 }
 
+/* Pauses all jobs of this job's group or name, and releases this one. The library then records that
+ * release as THROTTLED, which does not count towards Job::$releases. */
 ZEND_METHOD(JobQueue_Job, throttle)
 {
     double delay;
@@ -247,7 +257,7 @@ ZEND_METHOD(JobQueue_Job, throttle)
     }
 }
 
-/* Like throttle(), but delays only this job instead of all jobs of its group or name. */
+/* Like throttle(), but pauses no other job. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
 {
     zval *object;
@@ -323,6 +333,7 @@ ZEND_METHOD(JobQueue_Job, delete)
     set_outcome(require_no_outcome(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
+/* Makes the history and the metrics show a timeout, although the framework chooses the outcome. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
 {
     zval *object;
@@ -335,6 +346,8 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
     }
 }
 
+/* Keeps this delivery from counting as a try, because the framework ends the job without running
+ * it. For example, its last try has crashed. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
 {
     zval *object;
@@ -526,6 +539,7 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
         RETURN_THROWS();
     }
 
+    /* The worker's state for this job. A RESERVED job has none. */
     php_jobq_attempt *attempt = JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
     const bool cancelled = jobq_job_is_cancelled(job->job);
     if (jobq_job_is_lost(job->job)) {
@@ -558,9 +572,10 @@ ZEND_METHOD(JobQueue_Job, remaining)
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = require_not_ended(ZEND_THIS);
     int64_t ms = job ? jobq_job_get(job->job, JOBQ_JOB_REMAINING_MS) : -1;
-    if (ms >= 0) {
-        RETURN_DOUBLE((double)ms / 1000.0);
+    if (ms < 0) { /* the job has no timeout */
+        RETURN_NULL();
     }
+    RETURN_DOUBLE((double)ms / 1000.0);
 }
 
 /* ---- progress and statements ----------------------------------------------------------------- */

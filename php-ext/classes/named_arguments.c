@@ -49,10 +49,11 @@ static bool copy_date(zval *date, zval *out)
     if (!t) {
         return false;
     }
-    const int offset = php_jobq_time_offset(date) / 60;
+    const int offset_minutes = php_jobq_time_offset(date) / 60;
     ZVAL_STR(out, zend_strpprintf(0, "%04d-%02d-%02dT%02d:%02d:%02d%c%02d:%02d", (int)t->y,
                                   (int)t->m, (int)t->d, (int)t->h, (int)t->i, (int)t->s,
-                                  offset < 0 ? '-' : '+', abs(offset) / 60, abs(offset) % 60));
+                                  offset_minutes < 0 ? '-' : '+', abs(offset_minutes) / 60,
+                                  abs(offset_minutes) % 60));
     return true;
 }
 
@@ -89,9 +90,9 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
 
     /* `convert` applies to the elements of its result but not to the result itself, which could
      * recurse forever. */
-    const bool is_copied =
-        Z_TYPE(converted) > IS_NULL &&
-        copy_value(&converted, Z_TYPE(converted) == IS_ARRAY ? convert : NULL, is_element, out);
+    zval *convert_elements = Z_TYPE(converted) == IS_ARRAY ? convert : NULL;
+    const bool has_result = !Z_ISUNDEF(converted) && !Z_ISNULL(converted);
+    const bool is_copied = has_result && copy_value(&converted, convert_elements, is_element, out);
     zval_ptr_dtor(&converted);
     return is_copied;
 }
@@ -116,7 +117,6 @@ static bool copy_list(HashTable *list, zval *convert, zval *out)
 
 static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
 {
-    zval held; /* because the application's code may assign to the original */
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_STRING) {
         return copy_string(Z_STR_P(value), out);
@@ -126,6 +126,8 @@ static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
         return Z_TYPE_P(value) != IS_DOUBLE || zend_finite(Z_DVAL_P(value));
     }
 
+    /* `convert` or __toString() could overwrite the property, so keep its value alive. */
+    zval held;
     bool is_copied = false;
     ZVAL_COPY(&held, value);
     if (Z_TYPE(held) == IS_OBJECT) {
@@ -139,7 +141,8 @@ static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
 
 /* ---- properties ------------------------------------------------------------------------------ */
 
-/* Returns a new reference to the name in a key. A key that is not public is "\0SCOPE\0NAME". */
+/* Returns a new reference to the name in an array key, which is `index` if `key` is NULL. PHP
+ * stores a private or protected property under the key "\0SCOPE\0NAME". */
 static zend_string *name_of(zend_string *key, zend_ulong index)
 {
     if (!key) {
@@ -154,17 +157,20 @@ static zend_string *name_of(zend_string *key, zend_ulong index)
 
 /* Which properties of an object are copied. */
 typedef struct {
-    HashTable *ignored;                /* by name; may be NULL */
-    zval sleep_names;                  /* the result of __sleep(), or undefined */
-    const zend_class_entry *sensitive; /* the object's class, if it has a sensitive parameter */
+    HashTable *ignored;                      /* by name; may be NULL */
+    zval sleep_names;                        /* the result of __sleep(), or undefined */
+    const zend_class_entry *sensitive_class; /* NULL unless it has a #[\SensitiveParameter] */
 } property_selection;
 
-/* Returns whether __sleep() has listed the property, or the class has no such method. */
+/* Returns whether __sleep() has listed the property, by its name or its full key. */
 static bool is_serialized(const zval *sleep_names, const zend_string *key, const zend_string *name)
 {
     const zval *entry;
+    if (Z_ISUNDEF_P(sleep_names)) {
+        return true; /* without __sleep(), all properties are serialized */
+    }
     if (Z_TYPE_P(sleep_names) != IS_ARRAY) {
-        return Z_ISUNDEF_P(sleep_names);
+        return false;
     }
     ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(sleep_names), entry) {
         if (Z_TYPE_P(entry) == IS_STRING &&
@@ -189,7 +195,8 @@ static bool is_selected(const property_selection *selection, const zend_string *
     }
     /* If the class has a #[\SensitiveParameter], any property may be derived from it. Only those
      * named after the constructor's other parameters are safe to show. */
-    if (selection->sensitive && !php_jobq_is_ordinary_parameter(selection->sensitive, name)) {
+    if (selection->sensitive_class &&
+        !php_jobq_is_ordinary_parameter(selection->sensitive_class, name)) {
         return false;
     }
     return is_serialized(&selection->sleep_names, key ? key : name, name) && is_valid_name(name);
@@ -272,14 +279,13 @@ static zend_function *find_sleep(const zend_class_entry *ce)
     return zend_hash_find_ptr(&ce->function_table, ZSTR_KNOWN(ZEND_STR_SLEEP));
 }
 
-/* Returns a new reference to the object's properties, or NULL if they are unknown, and sets
- * `sensitive` and `sleep_names` in the selection. With `as_serialized`, only what serialize() would
- * store counts. */
+/* Returns a new reference to the object's properties, or NULL if they are unknown, and completes
+ * the selection. With `as_serialized`, only what serialize() would store counts. */
 static HashTable *read_properties(zval *source, bool as_serialized, property_selection *selection)
 {
     zend_object *object = Z_OBJ_P(source);
     const zend_class_entry *ce = object->ce;
-    selection->sensitive = php_jobq_is_sensitive_class(ce) ? ce : NULL;
+    selection->sensitive_class = php_jobq_is_sensitive_class(ce) ? ce : NULL;
     if (as_serialized && ce->__serialize) {
         zval result;
         zend_call_known_instance_method_with_0_params(ce->__serialize, object, &result);

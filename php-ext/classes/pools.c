@@ -4,7 +4,10 @@
  * command: ['mail' => ['queues' => ['mail'], 'processes' => 2], ...].
  *
  * The first process becomes a supervisor, which executes its own command line once for each pool.
- * Each of those processes reaches this code again, and learns from the library which pool to run.
+ * Each of those processes reaches this code again. The same library call thus returns in two ways:
+ *
+ *     JOBQ_POOLS_SELECTED  in a new process, with the index of the pool that it is to run
+ *     JOBQ_POOLS_ENDED     in the supervisor after all pools have ended, with the exit code
  *
  * A "checked" pool has been validated, and is the list [name, queues, options in camelCase].
  */
@@ -54,6 +57,7 @@ static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given
     return SUCCESS;
 }
 
+/* `queues` is a list, a string such as "high, low", or missing. */
 static zend_result read_queues(php_jobq_names *names, zval *queues)
 {
     if (!queues || Z_TYPE_P(queues) == IS_NULL) {
@@ -62,10 +66,11 @@ static zend_result read_queues(php_jobq_names *names, zval *queues)
     if (Z_TYPE_P(queues) == IS_STRING) {
         return php_jobq_queue_names_read(names, NULL, Z_STR_P(queues));
     }
-    return Z_TYPE_P(queues) == IS_ARRAY
-               ? php_jobq_queue_names_read(names, Z_ARRVAL_P(queues), NULL)
-               : php_jobq_throw_type("queues: expected a list of strings, got %s",
-                                     zend_zval_type_name(queues));
+    if (Z_TYPE_P(queues) == IS_ARRAY) {
+        return php_jobq_queue_names_read(names, Z_ARRVAL_P(queues), NULL);
+    }
+    return php_jobq_throw_type("queues: expected a list of strings, got %s",
+                               zend_zval_type_name(queues));
 }
 
 /* Validates one pool, and appends [name, queues, options] to the list `checked`. */
@@ -77,8 +82,8 @@ static zend_result append_checked_pool(zval *checked, zend_string *name, zval *g
         return php_jobq_throw_type("expected an array of options, got %s",
                                    zend_zval_type_name(given));
     }
-    if (read_queues(&names, zend_hash_str_find_deref(Z_ARRVAL_P(given), ZEND_STRL("queues"))) ==
-        FAILURE) {
+    zval *queues = zend_hash_str_find_deref(Z_ARRVAL_P(given), ZEND_STRL("queues"));
+    if (read_queues(&names, queues) == FAILURE) {
         return FAILURE;
     }
 
@@ -135,7 +140,7 @@ static void prepare_to_supervise(void)
 static zval *supervise_or_select(HashTable *checked, int *code_out)
 {
     const uint32_t count = zend_hash_num_elements(checked);
-    int result = 0; /* the pool's index after SELECTED, or the exit code after ENDED */
+    int index_or_code = 0;
     *code_out = -1;
     if (!php_jobq_check_can_run()) {
         return NULL;
@@ -146,12 +151,13 @@ static zval *supervise_or_select(HashTable *checked, int *code_out)
         names[i] = Z_STRVAL_P(part_of(zend_hash_index_find(checked, i), POOL_NAME));
     }
     prepare_to_supervise();
-    const int rc = jobq_pools_start(names, count, &result);
+    const int rc = jobq_pools_start(names, count, &index_or_code);
     efree(names);
     if (php_jobq_check(rc) == SUCCESS && rc == JOBQ_POOLS_ENDED) {
-        *code_out = result;
+        *code_out = index_or_code;
     }
-    return rc == JOBQ_POOLS_SELECTED ? zend_hash_index_find(checked, (zend_ulong)result) : NULL;
+    return rc == JOBQ_POOLS_SELECTED ? zend_hash_index_find(checked, (zend_ulong)index_or_code)
+                                     : NULL;
 }
 
 int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output)
@@ -215,7 +221,7 @@ ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
     php_jobq_names paths, ignored;
-    int code = -1, rc = JOBQ_POOLS_ENDED;
+    int code = -1;
     ZEND_PARSE_PARAMETERS_START(3, 3)
         Z_PARAM_ARRAY_HT(given_paths)
         Z_PARAM_ARRAY_HT(given_ignored)
@@ -226,18 +232,20 @@ ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
         php_jobq_strings_read(&paths, given_paths, "paths") == FAILURE) {
         RETURN_THROWS();
     }
-    if (php_jobq_strings_read(&ignored, given_ignored, "ignored") == SUCCESS) {
-        prepare_to_supervise();
-        rc = jobq_pools_watch(paths.names, paths.count, ignored.names, ignored.count, &code);
-        php_jobq_check(rc);
-        php_jobq_names_free(&ignored);
+    if (php_jobq_strings_read(&ignored, given_ignored, "ignored") == FAILURE) {
+        php_jobq_names_free(&paths);
+        RETURN_THROWS();
     }
 
+    prepare_to_supervise();
+    const int rc = jobq_pools_watch(paths.names, paths.count, ignored.names, ignored.count, &code);
+    php_jobq_check(rc);
+    php_jobq_names_free(&ignored);
     php_jobq_names_free(&paths);
     if (rc != JOBQ_POOLS_SELECTED) {
         RETURN_LONG(code);
     }
-    php_jobq_reload_report();
+    php_jobq_reload_report(); /* has the supervisor also watch the files included so far */
     call_run(&fci.function_name, NULL, return_value);
 }
 

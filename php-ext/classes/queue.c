@@ -6,8 +6,11 @@
  * A method does not always act on the object on which it was called:
  *
  *  - $queue->using($pdo) returns a "view", a Queue that pushes through the application's database
- *    connection. Its other methods act on the original $queue, which is its parent or root.
+ *    connection. Its other methods act on the original $queue, which is its parent.
  *  - In an application's tests, queue_testing.c redirects every Queue to the test's own Queue.
+ *
+ * Store connections outlive a request, like PDO's persistent ones. A freed Queue leaves its
+ * connection in the cache JQG(connections), from which a later Queue for that store takes it.
  */
 #include "php_jobqueue.h"
 
@@ -49,12 +52,13 @@ static void free_queue(zend_object *object)
     }
 
     jobq_message_free(queue->message);
-    /* While a worker runs, the connection is closed instead of being cached for the next Queue. A
-     * forked child would inherit a cached connection, and a job may close its descriptor. */
-    if (!is_view(queue)) {
-        jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
-    } else {
+    if (is_view(queue)) {
         jobq_view_free(queue->queue);
+    } else {
+        /* Without a cache, the connection is closed. In a worker, a forked child would inherit a
+         * cached connection, and a job may close its descriptor. */
+        jobq_connection_cache *cache = JQG(worker_running) ? NULL : JQG(connections);
+        jobq_connection_cache_release(cache, queue->queue);
     }
 
     zval_ptr_dtor(&queue->connection);
@@ -87,6 +91,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
+/* Closes all store connections before a fork. A memory store is skipped: it would lose its jobs. */
 void php_jobq_queues_disconnect(void)
 {
     jobq_connection_cache_clear(JQG(connections));
@@ -121,7 +126,7 @@ static inline php_jobq_queue *redirect_for_test(php_jobq_queue *queue)
     return UNEXPECTED(is_memory_view) ? php_jobq_queue_root(queue) : queue;
 }
 
-/* Tells an idle view whether its connection is in a transaction. Returns false after throwing. */
+/* Tells a view whether its connection is in a transaction. Returns false after throwing. */
 static bool prepare_view(php_jobq_queue *view)
 {
     if (UNEXPECTED(view->is_executing)) {
@@ -156,9 +161,10 @@ php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
 /* The same for all other methods, for which a view stands for its parent. */
 php_jobq_queue *php_jobq_queue_get(zval *object)
 {
-    zval root;
-    ZVAL_OBJ(&root, &php_jobq_queue_root(php_jobq_queue_from(Z_OBJ_P(object)))->std);
-    return php_jobq_queue_get_for_push(&root);
+    php_jobq_queue *parent_or_self = php_jobq_queue_root(php_jobq_queue_from(Z_OBJ_P(object)));
+    zval target;
+    ZVAL_OBJ(&target, &parent_or_self->std);
+    return php_jobq_queue_get_for_push(&target);
 }
 
 ZEND_METHOD(JobQueue_Queue, __construct)
@@ -185,7 +191,9 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         dsn += strlen("sqlite::"); /* leaves "memory:" */
     }
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_CONNECTION, options, NULL);
-    queue->message = queue->message ? queue->message : jobq_message_new();
+    if (!queue->message) { /* push()'s buffer; it exists if an earlier constructor call threw */
+        queue->message = jobq_message_new();
+    }
     if (conf && (!queue->message || jobq_queue_new(dsn, conf, &queue->queue) < 0)) {
         php_jobq_throw_last();
     }

@@ -8,7 +8,7 @@
  *     list_embedded  lists the jobs inside another job's payload, such as the rest of a chain
  *     job_deleted    cleans up after a deleted job, for example by releasing its locks
  *
- * A callback reports a failure by writing a message to `problem`.
+ * Each has a C function of the same name here, which reports a failure by writing to `problem`.
  */
 #include "php_jobqueue.h"
 
@@ -80,6 +80,8 @@ static void call_with_job(zval *closure, const jobq_info *job, zval *result)
     zval_ptr_dtor(&info);
 }
 
+/* The closure returns the jobs in the format of pushMany(). The library takes them as messages, its
+ * description of jobs that are not stored yet. */
 static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
                           char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -110,31 +112,32 @@ static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ
 ZEND_METHOD(JobQueue_Internal_QueueInternals, setEraser)
 {
     zval *object;
-    zend_string *name;
-    zval *closure, *lister = NULL, *on_deleted = NULL, name_value;
+    zend_string *framework;
+    zval *erase_closure, *list_embedded_closure = NULL, *job_deleted_closure = NULL;
+    zval framework_value;
     ZEND_PARSE_PARAMETERS_START(3, 5)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_queue)
-        Z_PARAM_PATH_STR(name)
-        Z_PARAM_OBJECT_OF_CLASS(closure, zend_ce_closure)
+        Z_PARAM_PATH_STR(framework)
+        Z_PARAM_OBJECT_OF_CLASS(erase_closure, zend_ce_closure)
         Z_PARAM_OPTIONAL
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(lister, zend_ce_closure)
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(on_deleted, zend_ce_closure)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(list_embedded_closure, zend_ce_closure)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(job_deleted_closure, zend_ce_closure)
     ZEND_PARSE_PARAMETERS_END();
 
     php_jobq_queue *queue = php_jobq_queue_get(object);
     if (!queue) {
         RETURN_THROWS();
     }
-    ZVAL_STR(&name_value, name);
-    php_jobq_assign(&queue->eraser_name, &name_value); /* keeps eraser.framework alive */
-    php_jobq_assign(&queue->eraser, closure);
-    jobq_eraser eraser = {.framework = ZSTR_VAL(name), .erase = erase, .user_data = queue};
-    if (lister) {
-        php_jobq_assign(&queue->list_embedded, lister);
+    ZVAL_STR(&framework_value, framework);
+    php_jobq_assign(&queue->eraser_name, &framework_value); /* keeps eraser.framework alive */
+    php_jobq_assign(&queue->eraser, erase_closure);
+    jobq_eraser eraser = {.framework = ZSTR_VAL(framework), .erase = erase, .user_data = queue};
+    if (list_embedded_closure) {
+        php_jobq_assign(&queue->list_embedded, list_embedded_closure);
         eraser.list_embedded = list_embedded;
     }
-    if (on_deleted) {
-        php_jobq_assign(&queue->job_deleted, on_deleted);
+    if (job_deleted_closure) {
+        php_jobq_assign(&queue->job_deleted, job_deleted_closure);
         eraser.job_deleted = job_deleted;
     }
     jobq_queue_set_eraser(queue->queue, &eraser);

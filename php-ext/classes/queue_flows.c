@@ -7,6 +7,8 @@
  * A member is given like an item of pushMany(). In a graph it also has a key and dependencies:
  *
  *     ['fetch' => ['page.fetch', $url], 'index' => ['page.index', $url, 'after' => 'fetch']]
+ *
+ * A void function reports an error by leaving an exception pending in EG(exception).
  */
 #include "php_jobqueue.h"
 
@@ -87,7 +89,8 @@ static void add_member(void *state, zval *key, zval *item)
     if (builder->kind == JOBQ_FLOW_GRAPH) {
         add_graph_member(builder, key, item);
     } else if (php_jobq_message_fill_item(builder->message, item) == SUCCESS) {
-        php_jobq_check(jobq_flow_add(builder->flow, builder->message, NULL, NULL, 0));
+        php_jobq_check(
+            jobq_flow_add(builder->flow, builder->message, /* key */ NULL, /* after */ NULL, 0));
     }
     /* A large batch is stored in chunks before the commit. If this member has completed a chunk,
      * fire the event job.pushed for the chunk's jobs. */
@@ -112,7 +115,8 @@ static zend_result begin_flow(flow_builder *builder, zval *const *options)
         php_jobq_throw_last();
     }
     jobq_conf_free(conf);
-    if (Z_TYPE(php_jobq_queue_root(builder->queue)->listeners) == IS_ARRAY) {
+    const bool has_listeners = Z_TYPE(php_jobq_queue_root(builder->queue)->listeners) == IS_ARRAY;
+    if (has_listeners) {
         jobq_flow_track_members(builder->flow); /* to fire job.pushed for them */
     }
     return builder->flow ? SUCCESS : FAILURE;
@@ -126,8 +130,11 @@ static zend_result set_callbacks(flow_builder *builder, zval *const *callbacks)
             continue;
         }
         jobq_message *message = jobq_flow_callback(builder->flow, (jobq_flow_callback_kind)which);
-        if (!message || php_jobq_message_fill_item(message, callbacks[which]) == FAILURE) {
+        if (!message) {
             return php_jobq_throw_last();
+        }
+        if (php_jobq_message_fill_item(message, callbacks[which]) == FAILURE) {
+            return FAILURE;
         }
     }
     return SUCCESS;

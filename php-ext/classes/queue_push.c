@@ -8,6 +8,8 @@
  */
 #include "php_jobqueue.h"
 
+enum { FIRST_OPTION_PARAMETER = 2 }; /* of push(), after $job and $payload */
+
 zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload)
 {
     ZVAL_DEREF(job);
@@ -31,22 +33,25 @@ zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payloa
     return payload ? php_jobq_encode(jobq_message_payload(message), payload) : SUCCESS;
 }
 
+/* The context is a map of strings, such as trace ids, that is stored beside the payload. */
 static zend_result add_context(jobq_message *message, HashTable *context)
 {
     zend_string *key;
     zend_ulong index;
     zval *value;
     ZEND_HASH_FOREACH_KEY_VAL (context, index, key, value) {
-        char digits[MAX_LENGTH_OF_LONG + 1];
+        char digits[MAX_LENGTH_OF_LONG + 1]; /* an integer key as text */
         ZVAL_DEREF(value);
-        int n = key ? 0 : snprintf(digits, sizeof(digits), ZEND_LONG_FMT, (zend_long)index);
+        const size_t name_length =
+            key ? ZSTR_LEN(key)
+                : (size_t)snprintf(digits, sizeof(digits), ZEND_LONG_FMT, (zend_long)index);
         const char *name = key ? ZSTR_VAL(key) : digits;
         if (Z_TYPE_P(value) != IS_STRING) {
             return php_jobq_throw_type("context: the value of \"%s\" must be a string, %s given",
                                        name, zend_zval_type_name(value));
         }
-        if (jobq_message_add_context(message, name, key ? ZSTR_LEN(key) : (size_t)n,
-                                     Z_STRVAL_P(value), Z_STRLEN_P(value)) < 0) {
+        if (jobq_message_add_context(message, name, name_length, Z_STRVAL_P(value),
+                                     Z_STRLEN_P(value)) < 0) {
             return php_jobq_throw_last();
         }
     }
@@ -58,12 +63,13 @@ static zend_result add_context(jobq_message *message, HashTable *context)
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {
     zval data;
-    if (Z_TYPE(php_jobq_queue_root(queue)->listeners) != IS_ARRAY) {
+    const bool has_listeners = Z_TYPE(php_jobq_queue_root(queue)->listeners) == IS_ARRAY;
+    if (!has_listeners) {
         return;
     }
     array_init_size(&data, 2);
     add_assoc_string(&data, "id", jobq_message_id(message));
-    /* The attribute lookup cannot fail, because the push has already cached it. */
+    /* An object's name is in its #[AsJob]. The push has cached that, so the lookup cannot fail. */
     zval *name =
         Z_TYPE_P(job) == IS_STRING ? job : PHP_JOBQ_AS(php_jobq_as_job_of(Z_OBJCE_P(job)), NAME);
     add_assoc_str(&data, "name", zend_string_copy(Z_STR_P(name)));
@@ -104,16 +110,18 @@ zend_result php_jobq_message_set_option(jobq_message *message, const char *name,
     if (strcmp(name, "guard") == 0) {
         return Z_TYPE_P(value) == IS_NULL ? SUCCESS : set_guard(message, value);
     }
-    if (strcmp(name, "context") != 0) {
-        return php_jobq_conf_set(jobq_message_options(message), name, value);
-    }
-    if (Z_TYPE_P(value) == IS_ARRAY) {
+    if (strcmp(name, "context") == 0) {
+        if (Z_TYPE_P(value) != IS_ARRAY) {
+            return php_jobq_throw_type("context must be an array, %s given",
+                                       zend_zval_type_name(value));
+        }
         return add_context(message, Z_ARRVAL_P(value));
     }
-    return php_jobq_throw_type("context must be an array, %s given", zend_zval_type_name(value));
+    return php_jobq_conf_set(jobq_message_options(message), name, value);
 }
 
-/* Sets the options in an item of pushMany(), or the named arguments that push() collects. */
+/* Sets an option for each string key of an item, or of push()'s ...$options. An item's first two
+ * elements, the job and the payload, are skipped. */
 static zend_result set_options(jobq_message *message, HashTable *options)
 {
     zend_string *key;
@@ -171,7 +179,7 @@ zend_result php_jobq_message_fill_item(jobq_message *message, zval *item)
 static zend_result set_options_from_arguments(jobq_message *message,
                                               zend_execute_data *execute_data)
 {
-    for (uint32_t i = 2; i < ZEND_NUM_ARGS(); i++) {
+    for (uint32_t i = FIRST_OPTION_PARAMETER; i < ZEND_NUM_ARGS(); i++) {
         const zend_internal_arg_info *parameter = &EX(func)->internal_function.arg_info[i];
         zval *value = ZEND_CALL_ARG(execute_data, i + 1);
         ZVAL_DEREF(value);
@@ -190,8 +198,8 @@ static zend_result set_options_from_arguments(jobq_message *message,
             return FAILURE;
         }
     }
-    HashTable *others = php_jobq_named_arguments(execute_data);
-    return others ? set_options(message, others) : SUCCESS;
+    HashTable *variadic_options = php_jobq_named_arguments(execute_data);
+    return variadic_options ? set_options(message, variadic_options) : SUCCESS;
 }
 
 ZEND_METHOD(JobQueue_Queue, push)
@@ -201,7 +209,8 @@ ZEND_METHOD(JobQueue_Queue, push)
         zend_wrong_parameters_count_error(1, max);
         RETURN_THROWS();
     }
-    /* In an application's tests, a helper imitates the transaction of using($pdo). */
+    /* A view, from $queue->using($pdo), pushes inside the transaction of $pdo. An application's
+     * tests use a memory store, so a helper imitates that transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -13,7 +13,7 @@
 typedef struct {
     php_jobq_queue *queue;
     jobq_bulk *chunk;
-    /* For each item of the current chunk, including those that were too invalid to send: */
+    /* For each item of the current chunk, including those that were rejected before sending: */
     zval item_jobs[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
     zval item_results[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
     uint32_t item_count;
@@ -94,19 +94,22 @@ static void add_item(void *state, zval *key, zval *item)
         php_jobq_throw_last();
         return;
     }
+    const uint32_t position = push->item_count; /* jobq_bulk_result() reports it back */
     if (php_jobq_message_fill_item(message, item) == FAILURE) {
         if (zend_is_unwind_exit(EG(exception))) { /* user code has called exit() */
             return;
         }
-        php_jobq_catch(&push->item_results[push->item_count]);
+        php_jobq_catch(&push->item_results[position]);
     } else {
-        zval *name = Z_TYPE_P(item) == IS_ARRAY
-                         ? zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB)
-                         : item;
-        ZVAL_COPY_DEREF(&push->item_jobs[push->item_count], name);
-        is_full = jobq_bulk_add(push->chunk, push->item_count);
+        zval *name_or_object = Z_TYPE_P(item) == IS_ARRAY
+                                   ? zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB)
+                                   : item;
+        ZVAL_COPY_DEREF(&push->item_jobs[position], name_or_object);
+        is_full = jobq_bulk_add(push->chunk, position);
     }
 
+    /* The library limits the chunk's jobs and bytes, but does not see the rejected items, which
+     * also fill our arrays. */
     push->item_count++;
     if (push->item_count == JOBQ_PUSH_CHUNK || is_full) {
         send_chunk(push);
@@ -147,7 +150,8 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         Z_PARAM_FUNC_OR_NULL(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
 
-    /* In an application's tests, a helper imitates the transaction of using($pdo). */
+    /* A view, from $queue->using($pdo), pushes inside the transaction of $pdo. An application's
+     * tests use a memory store, so a helper imitates that transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -94,7 +94,7 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     EG(exception) = NULL;
     query(user_data, statement, out);
     const bool ok = !EG(exception);
-    if (pending) {
+    if (pending) { /* the original exception takes precedence over one from the cleanup */
         zend_clear_exception();
         EG(exception) = pending;
         EG(opline_before_exception) = thrown_at;
@@ -124,10 +124,11 @@ static uint64_t assign_connection_id(php_jobq_queue *parent, zval *connection)
     return parent->last_connection_id;
 }
 
-/* Before a push, tells the library whether the connection is in a transaction, in which case it
- * applies unique keys only after the commit. The answer comes from the second argument of using(),
- * or else from the PDO. Without either, a transaction is assumed. Returns false after an
- * exception. */
+/* Before a push, tells the library whether the connection is in a transaction. If so, a unique job
+ * is checked for duplicates only after the commit. Returns false after an exception.
+ *
+ * The answer comes from the callable `in_transaction`, the second argument of using(), or else from
+ * the PDO. Without either, a transaction is assumed. */
 bool php_jobq_view_sync_transaction(php_jobq_queue *view)
 {
     zval is_open;

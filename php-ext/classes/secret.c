@@ -28,7 +28,8 @@ enum { KEY_SIZE = 32, NONCE_SIZE = 12, TAG_SIZE = 16 };
 enum { RAW_DATA = 1 }; /* PHP's OPENSSL_RAW_DATA */
 
 typedef struct {
-    char bytes[KEY_SIZE], prefix[PREFIX_SIZE + 1];
+    char bytes[KEY_SIZE];
+    char prefix[PREFIX_SIZE + 1]; /* with which this key's ciphertexts begin */
 } secret_key;
 
 zend_class_entry *php_jobq_ce_secret;
@@ -75,7 +76,7 @@ static bool find_key(const char *ciphertext, secret_key *out)
         JQG(secret_keys) ? ZSTR_VAL(JQG(secret_keys)) : php_jobq_environment_get("JOBQUEUE_KEYS");
     bool is_found = false;
     text = text ? text + strspn(text, KEY_SEPARATORS) : "";
-    do {
+    do { /* at least once, so that an empty list fails like an invalid key */
         secret_key key;
         const size_t n = strcspn(text, KEY_SEPARATORS);
         if (!parse_key(text, n, &key)) {
@@ -146,17 +147,19 @@ ZEND_METHOD(JobQueue_Secret, of)
     char *plaintext, nonce[NONCE_SIZE];
     size_t n;
     secret_key key;
-    zval tag, data = {0};
+    zval tag, encrypted = {0};
     if (zend_parse_parameters(ZEND_NUM_ARGS(), "s", &plaintext, &n) == FAILURE ||
-        !find_key(NULL, &key) || php_random_bytes_throw(nonce, NONCE_SIZE) == FAILURE) {
+        !find_key(/* ciphertext */ NULL, &key) ||
+        php_random_bytes_throw(nonce, NONCE_SIZE) == FAILURE) {
         RETURN_THROWS();
     }
 
     ZVAL_NEW_REF(&tag, &EG(uninitialized_zval)); /* an output parameter */
-    call_openssl("openssl_encrypt", plaintext, n, &key, nonce, &tag, &data);
-    if (Z_TYPE(data) == IS_STRING) {
-        zend_string *bytes = zend_string_concat3(nonce, NONCE_SIZE, Z_STRVAL(data), Z_STRLEN(data),
-                                                 Z_STRVAL_P(Z_REFVAL(tag)), TAG_SIZE);
+    call_openssl("openssl_encrypt", plaintext, n, &key, nonce, &tag, &encrypted);
+    if (Z_TYPE(encrypted) == IS_STRING) {
+        zend_string *bytes =
+            zend_string_concat3(nonce, NONCE_SIZE, Z_STRVAL(encrypted), Z_STRLEN(encrypted),
+                                Z_STRVAL_P(Z_REFVAL(tag)), TAG_SIZE);
         zend_string *text = php_base64_encode_str(bytes);
         php_jobq_value_type_make(return_value, php_jobq_ce_secret,
                                  zend_strpprintf(0, "%s%s", key.prefix, ZSTR_VAL(text)));
@@ -165,7 +168,7 @@ ZEND_METHOD(JobQueue_Secret, of)
     } else if (!EG(exception)) {
         throw_configuration("Secret: OpenSSL cannot encrypt with AES-256-GCM");
     }
-    zval_ptr_dtor(&data);
+    zval_ptr_dtor(&encrypted);
     zval_ptr_dtor(&tag);
 }
 
@@ -198,11 +201,11 @@ ZEND_METHOD(JobQueue_Secret, reveal)
     zend_string *raw =
         decode_base64(Z_STRVAL_P(text) + PREFIX_SIZE, Z_STRLEN_P(text) - PREFIX_SIZE);
     if (ZSTR_LEN(raw) >= NONCE_SIZE + TAG_SIZE) {
-        const char *data = ZSTR_VAL(raw) + NONCE_SIZE;
+        const char *nonce = ZSTR_VAL(raw), *encrypted = nonce + NONCE_SIZE;
         const size_t n = ZSTR_LEN(raw) - NONCE_SIZE - TAG_SIZE;
         zval tag;
-        ZVAL_STRINGL(&tag, data + n, TAG_SIZE);
-        call_openssl("openssl_decrypt", data, n, &key, ZSTR_VAL(raw), &tag, return_value);
+        ZVAL_STRINGL(&tag, encrypted + n, TAG_SIZE);
+        call_openssl("openssl_decrypt", encrypted, n, &key, nonce, &tag, return_value);
         zval_ptr_dtor(&tag);
     }
 

@@ -23,7 +23,8 @@ static bool has_parameter(const zend_class_entry *ce, const zend_string *name, b
 {
     for (; ce && ce->constructor && ce->constructor->type == ZEND_USER_FUNCTION; ce = ce->parent) {
         const zend_op_array *code = &ce->constructor->op_array;
-        const uint32_t count = code->num_args + ((code->fn_flags & ZEND_ACC_VARIADIC) != 0);
+        const bool is_variadic = code->fn_flags & ZEND_ACC_VARIADIC;
+        const uint32_t count = code->num_args + (is_variadic ? 1 : 0);
         for (uint32_t i = 0; i < count; i++) {
             if (is_marked(ce->constructor, i) == marked &&
                 (!name || zend_string_equals(code->arg_info[i].name, name))) {
@@ -51,15 +52,18 @@ bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_strin
            !php_jobq_is_sensitive_parameter(ce, name);
 }
 
-/* Appends an object or array to `found`, which borrows it. The key is its address, so `found`
- * serves both as the queue of a breadth-first search and as the set of visited values. */
+/* Appends a container (an object or array) to `found`, which borrows it, unless it is already
+ * there. A PHP hash table keeps the order of insertion, so a loop over the growing `found` is a
+ * breadth-first search that visits each container once. */
 static void add_container(HashTable *found, zval *value)
 {
     ZVAL_DEINDIRECT(value);
     ZVAL_DEREF(value);
     /* An array without a reference count is a constant, which holds no objects. */
     if (Z_TYPE_P(value) == IS_OBJECT || (Z_TYPE_P(value) == IS_ARRAY && Z_REFCOUNTED_P(value))) {
-        zend_hash_index_add(found, (uintptr_t)Z_COUNTED_P(value) / ZEND_MM_ALIGNMENT, value);
+        /* The low bits of an address are always zero, and would cause hash collisions. */
+        const zend_ulong key = (uintptr_t)Z_COUNTED_P(value) / ZEND_MM_ALIGNMENT;
+        zend_hash_index_add(found, key, value);
     }
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The class Step, and the call of the function that receives it:
+ * A step is a named part of a handler whose result is stored, so that a later run of the job skips
+ * it. Its `undo` reverses it if the job fails for good. Both functions can take a Step object:
  *
  *     $job->step('import', function (Step $step) {
  *         for ($page = $step->cursor ?? 1; importPage($page); $page++) {
@@ -21,7 +22,7 @@
 enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };
 
 typedef struct {
-    jobq_step step;
+    jobq_step step;     /* the library's state of the step */
     php_jobq_job *job;  /* NULL once the step's function has ended */
     jobq_conf *options; /* borrowed while `job` is set */
     bool is_standalone; /* created with `new`, as in a unit test; it stores nothing */
@@ -30,7 +31,7 @@ typedef struct {
 
 static zend_class_entry *step_ce;
 static zend_object_handlers object_handlers;
-static const php_jobq_declared no_type;
+static const php_jobq_declared no_type; /* for a cursor, which has no declared type */
 
 /* If the pending exception has the class `ce`, wraps it in an InvalidStepValue, after which the
  * job is not retried. */
@@ -44,7 +45,8 @@ static void wrap_as_invalid_value(const char *name, const zend_class_entry *ce)
     }
 }
 
-/* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
+/* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. The
+ * handler thus sees the same value in every run. `type` is the function's return type. */
 static zend_result store_value(step_object *self, const php_jobq_declared *type, zval *value,
                                int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
@@ -85,8 +87,8 @@ static void store_without_result(step_object *self)
 
 static bool has_step_parameter(const php_jobq_step_function *function)
 {
-    const zend_function *handler = function->fcc.function_handler; /* NULL for __call() */
-    return handler && handler->common.required_num_args > 0;
+    const zend_function *definition = function->fcc.function_handler; /* NULL for __call() */
+    return definition && definition->common.required_num_args > 0;
 }
 
 /* Creates the Step in `object`. It is the job's running step until leave_function(). */
@@ -105,11 +107,11 @@ static step_object *enter_function(php_jobq_job *job, const char *name, const jo
     return self;
 }
 
-static void leave_function(step_object *self, zval *result)
+static void leave_function(step_object *self, zval *result_to_free)
 {
     php_jobq_job *job = self->job;
     self->job = NULL;
-    zval_ptr_dtor(result);
+    zval_ptr_dtor(result_to_free);
     OBJ_RELEASE(&self->std);
     job->running_step = NULL;
 }
@@ -180,9 +182,9 @@ void php_jobq_step_run_undo(php_jobq_job *job, const char *name, const jobq_step
     }
     if (call_or_store_failure(&object, undo, &ignored) == SUCCESS &&
         php_jobq_step_ensure_can_store(job, name) == SUCCESS) {
-        php_jobq_continue_or_end_run(
-            job, name, jobq_job_step_done(job->job, &self->step, php_jobq_step_value(NULL)),
-            &self->step);
+        const jobq_step_value no_result = php_jobq_step_value(NULL);
+        const int rc = jobq_job_step_done(job->job, &self->step, no_result);
+        php_jobq_continue_or_end_run(job, name, rc, &self->step);
     }
     leave_function(self, &ignored);
 }

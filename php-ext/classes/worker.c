@@ -93,14 +93,14 @@ static jobq_conf *worker_conf_of(HashTable *options, zval *output)
 
 ZEND_METHOD(JobQueue_Worker, __construct)
 {
-    zval *queue, output;
+    zval *queue_object, output;
     HashTable *options = php_jobq_named_arguments(execute_data);
     ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_OBJECT_OF_CLASS(queue, php_jobq_ce_queue)
+        Z_PARAM_OBJECT_OF_CLASS(queue_object, php_jobq_ce_queue)
     ZEND_PARSE_PARAMETERS_END();
 
     php_jobq_worker *worker = php_jobq_worker_from(Z_OBJ_P(ZEND_THIS));
-    php_jobq_queue *handle = php_jobq_queue_get(queue);
+    php_jobq_queue *queue = php_jobq_queue_get(queue_object);
     if (worker->worker) {
         zend_throw_error(NULL, "the Worker is already constructed");
     }
@@ -112,12 +112,12 @@ ZEND_METHOD(JobQueue_Worker, __construct)
     if (!conf) {
         RETURN_THROWS();
     }
-    if (jobq_worker_new(handle->queue, conf, &worker->worker) < 0) {
+    if (jobq_worker_new(queue->queue, conf, &worker->worker) < 0) {
         php_jobq_throw_last();
         zval_ptr_dtor(&output);
     } else {
         ZVAL_COPY_VALUE(&worker->output, &output);
-        ZVAL_OBJ_COPY(&worker->queue, &handle->std);
+        ZVAL_OBJ_COPY(&worker->queue, &queue->std);
         php_jobq_install_hooks(worker->worker);
     }
     jobq_conf_free(conf);

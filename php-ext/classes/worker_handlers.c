@@ -7,6 +7,9 @@
  *
  * A handler is checked here, so that a mistake shows before any job runs. The resolver is the
  * application's callable or PSR-11 container that supplies handlers by name.
+ *
+ * handle() can also be for the jobs of a job class, as in handle(SendMail::class, $handler). The
+ * name and options then come from that class's #[AsJob], but $handler runs instead of its method.
  */
 #include "php_jobqueue.h"
 
@@ -66,9 +69,9 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
 }
 
 /* Registers a handler with the library, and appends it to worker->handlers. The library identifies
- * a job's handler by that position. `job_class` is NULL unless the class handles its own jobs. */
+ * a job's handler by that position. `registered_class` is the argument of register(), or NULL. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
-                               zval *callable, zend_class_entry *job_class, jobq_conf *conf)
+                               zval *callable, zend_class_entry *registered_class, jobq_conf *conf)
 {
     php_jobq_check(
         jobq_worker_handle(worker->worker, ZSTR_VAL(name), ZSTR_LEN(name), version, conf));
@@ -80,7 +83,7 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
     ZVAL_COPY(&handler->callable, callable);
     ZVAL_UNDEF(&handler->failed);
-    handler->job_class = job_class;
+    handler->job_class = registered_class;
     return SUCCESS;
 }
 
@@ -138,7 +141,8 @@ static zend_class_entry *find_job_class(zend_string *name, zval *handler)
 }
 
 /* Registers a handler with the name, version, options, queue and schedule in the #[AsJob] of `ce`.
- * `overrides` (may be NULL) replace the attribute's options. */
+ * `overrides` (may be NULL) replace the attribute's options. `handles_itself` is true for
+ * register(), and `callable` is then just the class's name. */
 static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *ce, zval *callable,
                                      bool handles_itself, const jobq_conf *overrides)
 {
@@ -195,10 +199,11 @@ ZEND_METHOD(JobQueue_Worker, handle)
     php_jobq_as_job *attribute = ce ? php_jobq_as_job_of(ce) : NULL;
     const bool is_version_given = ZEND_NUM_ARGS() == 3;
     if (!attribute) {
-        add_handler(worker, name, version, handler, /* job_class */ NULL, conf);
+        add_handler(worker, name, version, handler, /* registered_class */ NULL, conf);
     } else if (is_version_given && version != declared_version(attribute)) {
         /* The attribute's options and schedule apply only to the version that it declares. */
-        add_handler(worker, declared_name(attribute), version, handler, /* job_class */ NULL, conf);
+        add_handler(worker, declared_name(attribute), version, handler, /* registered_class */ NULL,
+                    conf);
     } else {
         add_class_handler(worker, ce, handler, /* handles_itself */ false, conf);
     }
@@ -206,7 +211,8 @@ ZEND_METHOD(JobQueue_Worker, handle)
     if (EG(exception)) {
         RETURN_THROWS();
     }
-    ZVAL_COPY(&worker->handlers[worker->handler_count - 1].failed, &failed);
+    php_jobq_handler *added = &worker->handlers[worker->handler_count - 1];
+    ZVAL_COPY(&added->failed, &failed);
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
 

@@ -81,7 +81,6 @@ static bool try_set_zone(zval *date, const char *name, int32_t offset)
 static void read_time(const jobq_timestamp *time, zval *out)
 {
     char name[80] = "";
-    const int offset = abs(time->offset);
     make_time(out, time->seconds, time->nanoseconds / 1000);
     if (time->zone_n) {
         memcpy(name, time->zone, MIN(time->zone_n, sizeof(name) - 1));
@@ -91,9 +90,10 @@ static void read_time(const jobq_timestamp *time, zval *out)
             return;
         }
     }
-    if (offset) {
+    if (time->offset != 0) {
+        const int seconds = abs(time->offset);
         snprintf(name, sizeof(name), "%c%02d:%02d:%02d", time->offset < 0 ? '-' : '+',
-                 offset / 3600, offset / 60 % 60, offset % 60);
+                 seconds / 3600, seconds / 60 % 60, seconds % 60);
         try_set_zone(out, name, time->offset);
     }
 }
@@ -106,16 +106,15 @@ void php_jobq_time_from_ms(zval *out, int64_t ms)
 
 /* ---- containers ------------------------------------------------------------------------------ */
 
-/* Some PHP builds enforce memory_limit only at the next opcode, or abort at twice the limit. The
- * decoder therefore checks the limit itself. */
 static bool is_over_memory_limit(void)
 {
     return PG(memory_limit) > 0 && zend_memory_usage(false) > (size_t)PG(memory_limit);
 }
 
-/* Reads a token that must exist. Returns a negative error code at the end of the data, or if the
- * memory limit is exceeded. The limit is checked only while PHP has an interrupt pending, which is
- * how it defers that error. */
+/* Reads a token that must exist. Returns a negative error code at the end of the data.
+ *
+ * It also enforces memory_limit. When that is exceeded, some PHP builds only set `vm_interrupt` to
+ * report it at the next opcode, and abort at twice the limit. No opcode runs during decoding. */
 static int next_token(value_decoder *decoder, jobq_token *token)
 {
     if (UNEXPECTED(zend_atomic_bool_load_ex(&EG(vm_interrupt))) && is_over_memory_limit()) {
@@ -138,8 +137,8 @@ static int read_list(value_decoder *decoder, size_t count, zval *out)
     array_init_size(out, initial_capacity(decoder, count));
     zend_hash_real_init_packed(Z_ARRVAL_P(out));
     for (size_t i = 0; i < count && rc >= 0; i++) {
-        rc = read_value(decoder,
-                        zend_hash_next_index_insert_new(Z_ARRVAL_P(out), &EG(uninitialized_zval)));
+        zval *element = zend_hash_next_index_insert_new(Z_ARRVAL_P(out), &EG(uninitialized_zval));
+        rc = read_value(decoder, element);
     }
     return rc;
 }
@@ -148,23 +147,25 @@ static int read_list(value_decoder *decoder, size_t count, zval *out)
  * first, because reading the next token invalidates it. */
 static zval *add_entry(value_decoder *decoder, HashTable *table, const jobq_token *key)
 {
-    zval *value = &EG(uninitialized_zval);
-    zend_string *name;
+    zval *placeholder = &EG(uninitialized_zval);
     if (key->kind == JOBQ_STR && !decoder->maps_as_objects) {
-        return zend_symtable_str_update(table, key->as.text.p, key->as.text.n, value);
+        return zend_symtable_str_update(table, key->as.text.p, key->as.text.n, placeholder);
     }
     if (key->kind == JOBQ_INT && !decoder->maps_as_objects) {
-        return zend_hash_index_update(table, (zend_ulong)key->as.integer, value);
+        return zend_hash_index_update(table, (zend_ulong)key->as.integer, placeholder);
     }
+
+    /* The name of a property is always a string, and so is a key above PHP_INT_MAX. */
+    zend_string *name;
     if (key->kind == JOBQ_STR) {
         name = zend_string_init(key->as.text.p, key->as.text.n, 0);
     } else {
         name = key->kind == JOBQ_INT ? zend_long_to_str((zend_long)key->as.integer)
                                      : zend_u64_to_str(key->as.unsigned_integer);
     }
-    value = zend_hash_update(table, name, value);
+    zval *element = zend_hash_update(table, name, placeholder);
     zend_string_release(name);
-    return value;
+    return element;
 }
 
 static HashTable *make_table(value_decoder *decoder, size_t count, zval *out)
@@ -209,7 +210,7 @@ static int read_value(value_decoder *decoder, zval *out)
     case JOBQ_INT:
         ZVAL_LONG(out, (zend_long)token.as.integer);
         return 0;
-    case JOBQ_UINT:
+    case JOBQ_UINT: /* above PHP_INT_MAX */
         php_jobq_value_type_make(out, php_jobq_ce_bigint,
                                  zend_u64_to_str(token.as.unsigned_integer));
         return 0;

@@ -72,6 +72,7 @@ static inline zend_result check_written(int rc, const php_jobq_path *location)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
+/* PHP has one type for text and binary data, but MessagePack and Python distinguish them. */
 static zend_result write_string(jobq_writer *writer, zend_string *string,
                                 const php_jobq_path *location)
 {
@@ -118,6 +119,7 @@ static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_li
     return SUCCESS;
 }
 
+/* Writes a list or a map. The properties of a stdClass (`is_object`) are a map even if empty. */
 static zend_result write_array(jobq_writer *writer, HashTable *table, bool is_object,
                                const php_jobq_path *location)
 {
@@ -202,15 +204,18 @@ static zend_result write_bigint(jobq_writer *writer, zend_object *object,
     errno = 0;
     if (*string == '-') {
         long long number = strtoll(string, NULL, 10);
-        return errno ? php_jobq_reject_value(location, "cannot serialize %s: it is below -2^63",
-                                             string)
-                     : check_written(jobq_writer_int(writer, number), location);
+        if (errno) {
+            return php_jobq_reject_value(location, "cannot serialize %s: it is below -2^63",
+                                         string);
+        }
+        return check_written(jobq_writer_int(writer, number), location);
     }
 
     unsigned long long number = strtoull(string, NULL, 10);
-    return errno
-               ? php_jobq_reject_value(location, "cannot serialize %s: it is above 2^64-1", string)
-               : check_written(jobq_writer_uint(writer, number), location);
+    if (errno) {
+        return php_jobq_reject_value(location, "cannot serialize %s: it is above 2^64-1", string);
+    }
+    return check_written(jobq_writer_uint(writer, number), location);
 }
 
 static zend_result write_enum(jobq_writer *writer, zend_object *object,

@@ -46,7 +46,13 @@ static zend_string *join_keys(HashTable *items)
     return smart_str_extract(&out);
 }
 
-/* Pushes the child jobs, fills the empty array `results`, or runs the undo. `items` are as in
+/* Does one of three things, depending on how far the parent has come:
+ *
+ *  - At first, it pushes the children and ends the run with an uncatchable exception.
+ *  - After they have ended, it fills the empty array `results`, or throws ChildFailed.
+ *  - When the failed parent is being undone, it passes those results to the undo.
+ *
+ * The library stores this progress as a "step" of the parent, under `name`. `items` are as in
  * Queue::batch(), and `within` is the timeout or NULL. */
 static void call_children(zval *self, const char *name, HashTable *items, zval *within,
                           children_undo *undo, zval *results)
@@ -56,16 +62,20 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
         return;
     }
     php_jobq_job *job = php_jobq_step_require_can_begin(self, name);
-    jobq_conf *options =
-        job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, undo->options) : NULL;
-    jobq_message **messages = options ? php_jobq_messages_new(items) : NULL;
+    if (!job) {
+        return;
+    }
+    jobq_conf *undo_options =
+        php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, undo->options);
+    jobq_message **messages = undo_options ? php_jobq_messages_new(items) : NULL;
     if (!messages) {
-        jobq_conf_free(options);
+        jobq_conf_free(undo_options);
         return;
     }
 
     const size_t n = zend_hash_num_elements(items);
-    jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
+    jobq_step step;
+    jobq_step *outcomes = ecalloc(n + 1, sizeof(*outcomes)); /* one per child; n may be 0 */
     zend_string *keys = join_keys(items);
     const jobq_call call = {.messages = messages,
                             .count = n,
@@ -73,21 +83,21 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
                             .keys_size = ZSTR_LEN(keys),
                             .timeout_ms = ms,
                             .has_undo = ZEND_FCI_INITIALIZED(undo->function.fci),
-                            .undo_options = options};
-    const int rc = jobq_job_call(job->job, name, &call, &step, children);
+                            .undo_options = undo_options};
+    const int rc = jobq_job_call(job->job, name, &call, &step, outcomes);
     zend_string_release(keys);
     if (php_jobq_continue_or_end_run(job, name, rc, &step) == SUCCESS) {
         if (step.state == JOBQ_STEP_UNDO) {
-            php_jobq_child_results_for_undo(job, name, items, children, results);
+            php_jobq_child_results_for_undo(job, name, items, outcomes, results);
             php_jobq_step_run_undo(
-                job, name, &step, &undo->function, options,
+                job, name, &step, &undo->function, undo_options,
                 undo->is_of_one_child ? zend_hash_index_find(Z_ARRVAL_P(results), 0) : results);
         } else {
-            php_jobq_child_results(job, name, items, children, results);
+            php_jobq_child_results(job, name, items, outcomes, results);
         }
     }
-    jobq_conf_free(options);
-    efree(children);
+    jobq_conf_free(undo_options);
+    efree(outcomes);
     php_jobq_messages_free(messages);
 }
 
@@ -129,8 +139,9 @@ ZEND_METHOD(JobQueue_Job, call)
  * from` produces, which would silently drop a child job. */
 static void collect_item(void *items, zval *key, zval *item)
 {
-    const uint32_t count = zend_hash_num_elements(items);
-    if (array_set_zval_key(items, key, item) == SUCCESS && zend_hash_num_elements(items) == count) {
+    const uint32_t count_before = zend_hash_num_elements(items);
+    if (array_set_zval_key(items, key, item) == SUCCESS &&
+        zend_hash_num_elements(items) == count_before) {
         zend_string *text = zval_get_string(key);
         php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child job needs its own key",
                              ZSTR_VAL(text));
@@ -179,7 +190,8 @@ ZEND_METHOD(JobQueue_Job, callAll)
         call_children(ZEND_THIS, name, sorted, within, &undo, &results);
     }
 
-    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* the results get the caller's order of keys */
+    /* To restore the caller's order, copy the items and overwrite each with its result. */
+    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items)));
     zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);
     zval_ptr_dtor(&results);
     zend_array_destroy(sorted);

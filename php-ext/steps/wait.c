@@ -7,7 +7,8 @@
  *     $queue->signal($id, 'approval', true);    // elsewhere
  *
  * The first call suspends the job, which ends this run of the handler. When the wait is over, the
- * handler runs again from the top, and the same call returns immediately.
+ * handler runs again from the top, and the same call returns immediately. For that, the library
+ * stores each wait as a named "step" of the job.
  */
 #include "php_jobqueue.h"
 
@@ -41,18 +42,20 @@ ZEND_METHOD(JobQueue_Job, sleep)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = php_jobq_step_require_can_begin(ZEND_THIS, name);
     if (job && read_duration(seconds, "seconds", &ms) == SUCCESS) {
-        php_jobq_continue_or_end_run(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
+        const int rc = jobq_job_sleep(job->job, name, ms, &step);
+        php_jobq_continue_or_end_run(job, name, rc, &step);
     }
 }
 
-/* Sets `value` and returns the name of the signal, or returns NULL after throwing. */
+/* Waits for any of the named signals. Sets `value` and returns the name of the one that arrived.
+ * Returns NULL after throwing, which is also how the run ends. */
 static const char *wait_for(zval *self, const char *const *names, size_t count, zval *timeout,
                             zval *value)
 {
     int64_t ms;
     size_t index;
     jobq_step step;
-    const char *name = count ? names[0] : "";
+    const char *name = count ? names[0] : ""; /* stands for the wait in errors */
     php_jobq_job *job = php_jobq_step_require_can_begin(self, name);
     if (!job || php_jobq_step_read_timeout(timeout, "timeout", &ms) == FAILURE) {
         return NULL;
@@ -110,7 +113,7 @@ ZEND_METHOD(JobQueue_Job, waitForAny)
 
 ZEND_METHOD(JobQueue_Queue, signal)
 {
-    char *id, *name, *key = NULL;
+    char *id, *name, *idempotency_key = NULL;
     size_t id_n, name_n, key_n;
     zval *value = &EG(uninitialized_zval);
     ZEND_PARSE_PARAMETERS_START(2, 4)
@@ -118,7 +121,7 @@ ZEND_METHOD(JobQueue_Queue, signal)
         Z_PARAM_PATH(name, name_n)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(value)
-        Z_PARAM_PATH_OR_NULL(key, key_n)
+        Z_PARAM_PATH_OR_NULL(idempotency_key, key_n)
     ZEND_PARSE_PARAMETERS_END();
 
     /* $queue->using($pdo)->signal() belongs to the transaction of $pdo. In an application's tests,
@@ -130,7 +133,8 @@ ZEND_METHOD(JobQueue_Queue, signal)
     php_jobq_queue *queue = php_jobq_queue_get_for_push(ZEND_THIS);
     zend_string *encoded = queue ? php_jobq_encode_string(value, "payload") : NULL;
     if (encoded) {
-        const int rc = jobq_queue_signal(queue->queue, id, name, php_jobq_step_value(encoded), key);
+        const int rc = jobq_queue_signal(queue->queue, id, name, php_jobq_step_value(encoded),
+                                         idempotency_key);
         RETVAL_BOOL(php_jobq_check(rc) == SUCCESS && rc != JOBQ_SIGNAL_JOB_ENDED);
         zend_string_release(encoded);
     }

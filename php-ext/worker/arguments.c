@@ -11,6 +11,7 @@
  */
 #include "php_jobqueue.h"
 
+/* Indexes of the array `standard`: the Job or JobInfo, and the payload or exception. */
 enum { STANDARD_JOB, STANDARD_DATA, STANDARD_COUNT };
 
 static uint32_t parameter_count(const zend_function *function)
@@ -46,8 +47,8 @@ static bool is_service(const zend_class_entry *ce, const zval *standard)
         instanceof_function(ce, zend_ce_throwable)) {
         return false;
     }
-    /* These two kinds are the ordinary classes and interfaces, which have no special form in a
-     * payload. */
+    /* The kind says how a payload would store the class. A service such as Mailer has no special
+     * form there: it would be stored property by property (VALUE_OBJECT), or not at all. */
     const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     return kind == PHP_JOBQ_CLASS_VALUE_OBJECT || kind == PHP_JOBQ_CLASS_UNSUPPORTED;
 }
@@ -90,7 +91,10 @@ static void get_service(php_jobq_worker *worker, const zend_function *function, 
 }
 
 /* Fills `out`, whose elements are undefined at first, and returns the number of arguments. PHP
- * replaces an undefined one with the parameter's default. */
+ * replaces an undefined one with the parameter's default.
+ *
+ * Each standard argument is passed once, and the Job goes to the first parameter that may accept
+ * it. So ($job, $payload), (array $payload, Job $job) and (array $payload) all work. */
 static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function *function,
                                  zval *standard, zval *payload, zval *out)
 {
@@ -101,7 +105,10 @@ static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function 
         zend_class_entry *ce = declared_class(type);
         const bool takes_job = !used[STANDARD_JOB] && may_accept(type, ce, &standard[STANDARD_JOB]);
         const int standard_index = takes_job ? STANDARD_JOB : STANDARD_DATA;
-        if (php_jobq_is_job_class(ce) && !php_jobq_is_instance(payload, ce)) {
+        /* A middleware may already have replaced the payload with the job object. */
+        const bool needs_job_object =
+            php_jobq_is_job_class(ce) && !php_jobq_is_instance(payload, ce);
+        if (needs_job_object) {
             php_jobq_as_job_build(ce, payload, &out[n], &attempt->payload_mismatch);
         } else if (ce && is_service(ce, standard)) {
             get_service(attempt->worker, function, n, ce, &out[n]);

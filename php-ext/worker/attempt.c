@@ -3,7 +3,8 @@
  * Runs one attempt of a job. Start reading at php_jobq_attempt_run() at the end, whose stages are:
  *
  *     decode -> find handler -> job.processing -> build handler -> middleware, handler
- *            -> outcome event -> Job::defer() callbacks -> destructors -> settle
+ *            -> roll back open transactions -> outcome event -> Job::defer() callbacks
+ *            -> destructors -> roll back again -> settle
  *
  * Each stage that can run user code is a protected call, which catches exit() and fatal errors. The
  * outcome is DONE unless a stage changes it (outcome.h). To settle the job is to report its outcome
@@ -63,9 +64,9 @@ static bool decode(php_jobq_attempt *attempt)
         return true;
     }
     php_jobq_set_job_payload_error(attempt->job);
-    php_jobq_set_outcome(
-        attempt, attempt->decode_rc == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE,
-        PHP_JOBQ_NO_DELAY);
+    const bool may_retry = attempt->decode_rc == JOBQ_ENOMEM; /* the payload may be valid */
+    php_jobq_set_outcome(attempt, may_retry ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE,
+                         PHP_JOBQ_NO_DELAY);
     return false;
 }
 
@@ -116,7 +117,7 @@ static void call_handler(void *argument)
 static void announce_and_call_handler(php_jobq_attempt *attempt)
 {
     php_jobq_job_make(&attempt->object, attempt->job, PHP_JOBQ_HANDLER, &attempt->payload);
-    Z_TRY_ADDREF(attempt->payload); /* one for the object, one for the call */
+    Z_TRY_ADDREF(attempt->payload); /* the Job object has taken over one reference */
     if (!php_jobq_attempt_apply_status(attempt, fire_event(attempt, "job.processing", NULL))) {
         return;
     }
@@ -248,8 +249,10 @@ static void restore_time_limit(zend_long seconds)
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 {
     free_values_protected(attempt);
+
+    /* A destructor may have left a transaction open. Rolling it back fails the job and sets
+     * `exception` again, which no listener will receive any more. */
     php_jobq_attempt_roll_back(attempt);
-    /* The rollback creates a new exception if a destructor has left a transaction open. */
     zval_ptr_dtor(&attempt->exception);
     ZVAL_UNDEF(&attempt->exception);
 

@@ -40,7 +40,8 @@ static void call(zend_object *db, const char *name, zval *argument, zval *result
     }
 }
 
-/* The same, but converts the result to an integer, which is 0 if it is undefined. */
+/* The same, but converts the result to an integer. Undefined becomes 0, and an object, as from a
+ * successful pg_query(), becomes 1. */
 static zend_long call_for_integer(zend_object *db, const char *name, zval *argument)
 {
     zval result;
@@ -120,7 +121,7 @@ static bool catch_unread_result_error(zend_object *mysql)
         Z_TYPE(info) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL(info), PDO_ERROR_INFO_CODE) : NULL;
     const bool is_unread = code && zval_get_long(code) == CR_COMMANDS_OUT_OF_SYNC;
     zval_ptr_dtor(&info);
-    zend_clear_exception();
+    zend_clear_exception(); /* any that errorInfo() itself has thrown */
     EG(exception) = pending;
     if (is_unread) {
         zend_clear_exception();

@@ -15,6 +15,8 @@
  */
 #include "php_jobqueue.h"
 
+/* `listeners` maps an event's name to a list of callables. `producer` means that it belongs to a
+ * Queue, which pushes jobs, and not to a Worker. */
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer)
 {
     if (php_jobq_check(jobq_event_check(ZSTR_VAL(name), producer)) == FAILURE ||
@@ -24,7 +26,7 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
     if (Z_TYPE_P(listeners) != IS_ARRAY) {
         array_init(listeners);
     }
-    zval *list = php_jobq_add_null(listeners, name, 0);
+    zval *list = zend_hash_lookup(Z_ARRVAL_P(listeners), name); /* adds null if it is missing */
     if (Z_TYPE_P(list) == IS_ARRAY) {
         SEPARATE_ARRAY(list); /* call_all() may be iterating over it */
     }
@@ -84,7 +86,7 @@ static php_jobq_call_status call_one(php_jobq_worker *worker, zval *callable, zv
         worker ? php_jobq_worker_call(worker, call_listener, &call)
                : php_jobq_protected_call(call_listener, &call);
     if (call_status == PHP_JOBQ_FATAL) {
-        zend_bailout(); /* lets the fatal error end the script */
+        zend_bailout(); /* only outside a worker: lets the fatal error end the script */
     }
 
     if (worker) {
@@ -110,7 +112,7 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, z
     ZVAL_COPY(&list, listeners); /* a listener may add another */
     ZEND_HASH_FOREACH_NUM_KEY_VAL (Z_ARRVAL(list), position, callable) {
         if (is_child_started && position < worker->started_listeners) {
-            continue;
+            continue; /* it succeeded when the event was fired before */
         }
         call_status = call_one(worker, callable, event, name);
         if (call_status != PHP_JOBQ_RETURNED) {
@@ -131,17 +133,17 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, z
     return call_status;
 }
 
-/* Creates the Event and calls its listeners, if there are any. `connection` is the Queue object,
- * and `queue` is a queue's name. Releases `data`. `job`, `queue` and `data` may be NULL. */
-static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *connection,
+/* Creates the Event and calls its listeners, if there are any. Releases `data`. `job`, `queue` (a
+ * name) and `data` may be NULL. */
+static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *queue_object,
                                  const char *name, zval *job, const char *queue, size_t queue_n,
                                  zval *data)
 {
     zval event;
     zval *listeners =
-        php_jobq_listeners(worker ? &worker->listeners : &connection->listeners, name);
+        php_jobq_listeners(worker ? &worker->listeners : &queue_object->listeners, name);
     if (listeners) {
-        php_jobq_event_make(&event, name, job, queue, queue_n, connection, data);
+        php_jobq_event_make(&event, name, job, queue, queue_n, queue_object, data);
     }
     if (data) {
         zval_ptr_dtor(data);
@@ -157,8 +159,10 @@ php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zv
 
 void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *data)
 {
-    if (fire(NULL, php_jobq_queue_root(producer), "job.pushed", NULL, queue, strlen(queue), data) ==
-        PHP_JOBQ_EXITED) {
+    const php_jobq_call_status call_status =
+        fire(/* worker */ NULL, php_jobq_queue_root(producer), "job.pushed", /* job */ NULL, queue,
+             strlen(queue), data);
+    if (call_status == PHP_JOBQ_EXITED) {
         zend_throw_unwind_exit(); /* continues the listener's exit() */
     }
 }

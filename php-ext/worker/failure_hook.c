@@ -6,6 +6,9 @@
  *
  * Two jobs are involved. `dead` is the job that has failed. `attempt.job` is an internal job that
  * stands for the call of the hook, and has its own counts of failures and crashes.
+ *
+ * `attempt.given_handler` is the dead job's handler as the application has supplied it: a callable,
+ * an object, or the name of a class or service. `attempt.handler` is the callable built from that.
  */
 #include "php_jobqueue.h"
 
@@ -23,9 +26,9 @@ static void make_arguments(void *argument)
     failure_hook *hook = argument;
     /* After repeated crashes of the hook, omit the payload, because decoding it may have caused the
      * crashes. */
-    php_jobq_job_info_make(&hook->info, hook->dead,
-                           jobq_job_get(hook->attempt.job, JOBQ_JOB_CRASHES) <
-                               MAX_CRASHES_WITH_PAYLOAD);
+    const bool with_payload =
+        jobq_job_get(hook->attempt.job, JOBQ_JOB_CRASHES) < MAX_CRASHES_WITH_PAYLOAD;
+    php_jobq_job_info_make(&hook->info, hook->dead, with_payload);
     php_jobq_recorded_exception_make(&hook->exception, hook->dead);
 }
 
@@ -148,9 +151,10 @@ static void find_hook(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;
     int index = jobq_worker_handler_index(attempt->worker->worker, attempt->job);
+    php_jobq_handler *registered = index >= 0 ? &attempt->worker->handlers[index] : NULL;
     zval *object = object_of(&attempt->given_handler);
-    if (index >= 0 && Z_TYPE(attempt->worker->handlers[index].failed) != IS_UNDEF) {
-        ZVAL_COPY(&hook->callable, &attempt->worker->handlers[index].failed);
+    if (registered && !Z_ISUNDEF(registered->failed)) {
+        ZVAL_COPY(&hook->callable, &registered->failed);
     } else if (object && has_failed_method(Z_OBJCE_P(object))) {
         php_jobq_method_callable(&hook->callable, object, "failed");
     } else if (needs_instance(attempt)) {
@@ -206,7 +210,7 @@ php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job
     failure_hook hook = {.dead = jobq_worker_dead_job(worker->worker)};
     php_jobq_attempt_begin(&hook.attempt, worker, job);
     run(&hook);
-    php_jobq_attempt_override_outcome(&hook.attempt);
+    php_jobq_attempt_override_outcome(&hook.attempt); /* in case the hook has caught its timeout */
     php_jobq_attempt_call(&hook.attempt, release_arguments, &hook);
     return php_jobq_attempt_finish(&hook.attempt);
 }

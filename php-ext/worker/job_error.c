@@ -51,7 +51,8 @@ static bool has_same_field(HashTable *frame, HashTable *other, zend_known_string
     return a && b && zend_is_identical(a, b);
 }
 
-/* Whether the trace of `outer` has the same call, `depth` frames from its end. */
+/* Whether the trace of `outer` has the same call at the same stack depth. A trace begins with the
+ * innermost call, so its last frame has the depth 1. */
 static bool is_frame_in_outer_trace(HashTable *frame, zend_long depth, zend_object *outer)
 {
     zval rv, *trace = php_jobq_exception_property(outer, ZEND_STR_TRACE, &rv);
@@ -74,13 +75,14 @@ static void append_trace(smart_str *out, zend_object *exception, zend_object *ou
     zval *trace = php_jobq_exception_property(exception, ZEND_STR_TRACE, &rv);
     if (Z_TYPE_P(trace) == IS_ARRAY) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(trace), frame) {
-            if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < MAX_TRACE_BYTES) {
-                const zend_long depth = zend_array_count(Z_ARR_P(trace)) - frame_number;
-                append_frame(out, frame_number++, Z_ARRVAL_P(frame));
-                if (is_handler_call(Z_ARRVAL_P(frame)) ||
-                    (outer && is_frame_in_outer_trace(Z_ARRVAL_P(frame), depth, outer))) {
-                    break;
-                }
+            if (Z_TYPE_P(frame) != IS_ARRAY || smart_str_get_len(out) >= MAX_TRACE_BYTES) {
+                continue;
+            }
+            const zend_long depth = zend_array_count(Z_ARR_P(trace)) - frame_number;
+            append_frame(out, frame_number++, Z_ARRVAL_P(frame));
+            if (is_handler_call(Z_ARRVAL_P(frame)) ||
+                (outer && is_frame_in_outer_trace(Z_ARRVAL_P(frame), depth, outer))) {
+                break;
             }
         }
         ZEND_HASH_FOREACH_END();
@@ -124,7 +126,7 @@ static zend_string *read_string(zend_object *exception, const char *name)
 }
 
 /* Describes an exception, with the secrets of `job` (may be NULL) masked in its messages. A
- * StepFailed only stands for an exception that was stored earlier, so that one is described. */
+ * StepFailed carries the stored exception of a failed Job::step(), so that one is described. */
 php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job)
 {
     smart_str location = {0}, trace = {0};
@@ -143,7 +145,7 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job
     }
 
     append_location(&location, exception);
-    append_trace(&trace, exception, NULL);
+    append_trace(&trace, exception, /* outer */ NULL);
     append_previous_exceptions(&trace, exception, job);
     /* The name of an anonymous class continues with a NUL and its file's path, which strlen()
      * drops. */

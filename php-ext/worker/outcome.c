@@ -6,19 +6,21 @@
  *
  * An explicit outcome is one that the handler has chosen with release(), fail() or delete(). A job
  * is suspended if it has ended this attempt to continue later, as with Job::sleep().
- * `attempt->interrupt` says whether a timeout or stop request has arrived.
+ * `attempt->interrupt` says whether a timeout or stop request has arrived. PHP_JOBQ_NO_DELAY means
+ * that no delay is specified, so that a retry waits for the usual backoff.
  */
 #include "outcome.h"
 
 enum { MAX_PREVIOUS_EXCEPTIONS = 16 };
 #define MAX_DELAY_SECONDS 1e12 /* keeps the milliseconds within an int64_t */
 
-static bool is_instance(void *thrown, const char *name)
+/* The library calls this with the class names in `dontRetry` and `retryOn`. */
+static bool is_instance(void *thrown_class, const char *name)
 {
     zend_string *key = zend_string_init(name, strlen(name), 0);
     zend_class_entry *ce = zend_lookup_class_ex(key, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
     zend_string_release(key);
-    return ce && instanceof_function(thrown, ce);
+    return ce && instanceof_function(thrown_class, ce);
 }
 
 /* Returns whether the exception's class implements NotRetryable, or the options `dontRetry` and
@@ -50,8 +52,7 @@ static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
     return false;
 }
 
-/* Returns the delay of a RetryAfter. For an invalid one, PHP_JOBQ_NO_DELAY selects the usual
- * backoff. */
+/* Returns the delay of a RetryAfter, unless it is invalid. */
 static int64_t retry_delay_ms(zend_object *exception)
 {
     zval rv;

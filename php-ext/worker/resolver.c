@@ -99,6 +99,7 @@ static bool is_instance_of(const zval *object, zend_string *class_name)
  */
 static bool is_safe_to_run(zval *handler, zend_string *job_name)
 {
+    /* Of a pair [class or object, method], only the first element matters. */
     const zval *receiver =
         Z_TYPE_P(handler) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(handler), 0) : handler;
     if (php_jobq_is_job_class(class_of(handler))) {
@@ -143,9 +144,10 @@ static void prepare_resolved_handler(php_jobq_attempt *attempt)
     }
 
     int rc = jobq_worker_set_resolved_options(worker, attempt->job, conf);
+    const bool options_are_new = rc > 0;
     if (rc < 0) {
         php_jobq_throw_last();
-    } else if (rc > 0) {
+    } else if (options_are_new) {
         /* The worker scheduled this job before it knew the handler's options, such as its timeout.
          * It delivers the job again with those options. */
         attempt->outcome = JOBQ_OUTCOME_UNSTARTED;

@@ -9,6 +9,9 @@
  *
  * If a handler calls exit() in an inline worker, that is caught so that the job's outcome can be
  * stored. The worker stops, and continues the exit() afterwards.
+ *
+ * The option `output` can be a callable that receives the log. A fatal error in it cannot unwind
+ * through the library, so php_jobq_end_if_output_was_fatal() follows the library calls that log.
  */
 #include "run.h"
 
@@ -48,7 +51,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
         EG(exception) = pending;
     }
 
-    worker->runs_jobs = false;
+    worker->runs_jobs = false; /* set by php_jobq_transactions_begin_run() */
     int code = jobq_worker_finish(worker->worker);
     php_jobq_end_if_output_was_fatal(worker);
     if (EG(exception) || php_jobq_check(code) == FAILURE) {
@@ -100,7 +103,7 @@ static int run_role(php_jobq_worker *worker, int role, int master_code)
     switch (role) {
     case JOBQ_ROLE_CHILD:
         php_jobq_child_main(worker);
-        return 0;
+        return 0; /* not reached */
     case JOBQ_ROLE_INLINE:
         return run_inline(worker, /* single_job */ false, &jobs);
     case JOBQ_ROLE_MASTER:
@@ -122,7 +125,8 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     JQG(worker_running) = true;
     worker->started_listeners = 0; /* no listener of child.started has run yet */
 
-    if (php_jobq_fire_worker_starting(worker)) {
+    const bool listener_exited = php_jobq_fire_worker_starting(worker);
+    if (listener_exited) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
     }
@@ -130,8 +134,8 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     /* Children must not inherit connections, including those of unreachable objects. */
     gc_collect_cycles();
     php_jobq_queues_disconnect();
-    jobq_mask_process_title(); /* hides passwords from ps */
-    php_jobq_signals_keep_nohup();
+    jobq_mask_process_title();     /* hides passwords from ps */
+    php_jobq_signals_keep_nohup(); /* lets the children inherit the effect of nohup */
 
     int role = jobq_worker_start(worker->worker, queues, count, overrides, &master_code);
     const int code = run_role(worker, role, master_code);

@@ -23,7 +23,7 @@ static uint32_t line_of(const zend_execute_data *frame)
     return frame->opline->lineno ? frame->opline->lineno : zend_get_executed_lineno();
 }
 
-/* Writes "Mailer->send". */
+/* Writes "Mailer->send", or "require" for the top-level code of an included file. */
 static void format_function(const zend_execute_data *frame, char *out, size_t size)
 {
     const zend_string *name = frame->func->common.function_name;
@@ -42,7 +42,7 @@ void php_jobq_trace_write(jobq_trace *out)
     char *cursor = out->text;
     char function[sizeof(out->function)];
     const char *const end = out->text + sizeof(out->text);
-    int number = 0;
+    int lines_written = 0;
     for (int i = 0; frame && i < FRAMES_MAX; i++, frame = frame->prev_execute_data) {
         const zend_execute_data *caller = frame->prev_execute_data;
         if (is_user_code(frame) && !out->location[0]) {
@@ -56,23 +56,24 @@ void php_jobq_trace_write(jobq_trace *out)
             continue;
         }
         format_function(frame, function, sizeof(function));
-        if (number == 0) {
+        if (lines_written == 0) {
             strlcpy(out->function, function, sizeof(out->function));
         }
         const size_t room = (size_t)(end - cursor);
         if (is_user_code(caller)) {
             cursor +=
-                slprintf(cursor, room, "#%d %s(%u): %s()\n", number,
+                slprintf(cursor, room, "#%d %s(%u): %s()\n", lines_written,
                          ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function);
         } else {
-            cursor += slprintf(cursor, room, "#%d [internal function]: %s()\n", number, function);
+            cursor +=
+                slprintf(cursor, room, "#%d [internal function]: %s()\n", lines_written, function);
         }
-        number++;
+        lines_written++;
         if (strcmp(function, "JobQueue\\Internal\\JobInternals::untilSuspended") == 0) {
             break; /* an adapter calls the handler here; the other frames are the framework's */
         }
     }
-    slprintf(cursor, (size_t)(end - cursor), "#%d {main}", number);
+    slprintf(cursor, (size_t)(end - cursor), "#%d {main}", lines_written);
 }
 
 /* PHP calls this for every error, before it unwinds the stack. For a job's fatal error, it has the
@@ -85,26 +86,39 @@ void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_st
     }
 }
 
+/* Parses "/app/mail.php(12): Mailer->send()", which it modifies, and appends the frame to `frames`.
+ * Returns false if the text has another form. */
+static bool add_frame(zval *frames, char *text)
+{
+    char *separator = strstr(text, ": ");
+    if (!separator || strlen(separator) < strlen(": f()")) {
+        return false;
+    }
+    *separator = '\0';
+    const char *call = separator + strlen(": ");
+    const char *parenthesis = strrchr(text, '('); /* NULL for "[internal function]" */
+
+    zval frame;
+    array_init(&frame);
+    if (parenthesis) {
+        add_assoc_stringl(&frame, "file", text, (size_t)(parenthesis - text));
+        add_assoc_long(&frame, "line", ZEND_STRTOL(parenthesis + 1, NULL, 10));
+    }
+    add_assoc_stringl(&frame, "function", call, strlen(call) - strlen("()"));
+    add_next_index_zval(frames, &frame);
+    return true;
+}
+
 /* Parses lines such as "#0 /app/mail.php(12): Mailer->send()", up to the first of another form. */
 static void parse_frames(const char *text, zval *out)
 {
-    char place[1024];
     array_init(out);
-    for (; text && sscanf(text, " #%*u %1023[^\n]", place) == 1; text = strchr(text + 1, '\n')) {
-        char *separator = strstr(place, ": ");
-        zval frame;
-        if (!separator || strlen(separator) < strlen(": f()")) {
+    for (const char *line = text; line; line = strchr(line + 1, '\n')) {
+        char after_number[1024];
+        /* The format's first space skips the newline at which `line` points. */
+        if (sscanf(line, " #%*u %1023[^\n]", after_number) != 1 || !add_frame(out, after_number)) {
             break;
         }
-        *separator = '\0';
-        array_init(&frame);
-        const char *line = strrchr(place, '('), *call = separator + strlen(": ");
-        if (line) {
-            add_assoc_stringl(&frame, "file", place, (size_t)(line - place));
-            add_assoc_long(&frame, "line", ZEND_STRTOL(line + 1, NULL, 10));
-        }
-        add_assoc_stringl(&frame, "function", call, strlen(call) - strlen("()"));
-        add_next_index_zval(out, &frame);
     }
 }
 

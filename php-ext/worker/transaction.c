@@ -19,10 +19,10 @@
 typedef struct php_jobq_connection {
     struct php_jobq_connection *next;
     zval reference;  /* a WeakReference */
-    char name[32];   /* the client and driver: "pgsql", "PDO mysql" and so on */
+    char client[32]; /* "pgsql", "PDO mysql" and so on; the connection's name in messages */
     bool autocommit; /* at the last check */
-    /* It is neither pinged nor rolled back until it is next seen outside a transaction. This is
-     * set if its transaction was open before the worker got it, or if it is broken. */
+    /* Set if the connection is broken, or was in a transaction when the worker got it. It is then
+     * neither pinged nor rolled back, until it is next seen outside a transaction. */
     bool ignored;
 } connection_entry;
 
@@ -38,8 +38,8 @@ static zend_object *get_connection(const connection_entry *entry)
 /* Records the state in which the worker receives the connection. */
 static void note_initial_state(connection_entry *entry, zend_object *db)
 {
-    php_jobq_db_client_name(db, entry->name, sizeof(entry->name));
-    entry->autocommit = php_jobq_db_has_autocommit(db, entry->name);
+    php_jobq_db_client_name(db, entry->client, sizeof(entry->client));
+    entry->autocommit = php_jobq_db_has_autocommit(db, entry->client);
     entry->ignored = php_jobq_db_in_transaction(db);
 }
 
@@ -101,11 +101,11 @@ typedef struct {
     void (*visit)(void *state, connection_entry *entry, zend_object *db);
     void *state;
     connection_entry *current;
-} traversal;
+} connection_visitor;
 
 static void visit_current(void *argument)
 {
-    const traversal *visitor = argument;
+    const connection_visitor *visitor = argument;
     zend_object *db = get_connection(visitor->current);
     if (db) {
         visitor->visit(visitor->state, visitor->current, db);
@@ -113,10 +113,10 @@ static void visit_current(void *argument)
     }
 }
 
-/* Calls the visitor for each connection that still exists. Its exceptions are logged, and exit() is
- * ignored. The pending exception and exit status of the preceding handler or listener are
- * preserved. */
-static void visit_all(php_jobq_worker *worker, traversal visitor)
+/* Calls the visitor for each connection that still exists. That runs user code if the connection is
+ * a subclass of PDO, so exceptions are logged, and exit() is ignored. The pending exception and
+ * exit status of the preceding handler or listener are preserved. */
+static void visit_all(php_jobq_worker *worker, connection_visitor visitor)
 {
     zend_object *pending = EG(exception);
     php_jobq_attempt *attempt = JQG(attempt);
@@ -126,7 +126,8 @@ static void visit_all(php_jobq_worker *worker, traversal visitor)
     }
 
     EG(exception) = NULL;
-    /* Hiding the attempt delays its JobTimeout, which would look like a failed rollback here. */
+    /* If the job timed out now, its JobTimeout would look like a failed rollback. None is thrown
+     * while JQG(attempt), the running job, is NULL. */
     JQG(attempt) = NULL;
     for (visitor.current = worker->connections; visitor.current;
          visitor.current = visitor.current->next) {
@@ -151,12 +152,12 @@ static void visit_at_start(void *unused, connection_entry *entry, zend_object *d
 void php_jobq_transactions_begin_run(php_jobq_worker *worker)
 {
     worker->runs_jobs = true;
-    visit_all(worker, (traversal){.visit = visit_at_start});
+    visit_all(worker, (connection_visitor){.visit = visit_at_start});
 }
 
 static void ping(void *any_lost, connection_entry *entry, zend_object *db)
 {
-    if (!entry->ignored && php_jobq_db_is_lost(db, entry->name)) {
+    if (!entry->ignored && php_jobq_db_is_lost(db, entry->client)) {
         entry->ignored = true;
         *(bool *)any_lost = true;
     }
@@ -165,7 +166,7 @@ static void ping(void *any_lost, connection_entry *entry, zend_object *db)
 bool php_jobq_connections_ping(php_jobq_worker *worker)
 {
     bool any_lost = false;
-    visit_all(worker, (traversal){.visit = ping, .state = &any_lost});
+    visit_all(worker, (connection_visitor){.visit = ping, .state = &any_lost});
     if (any_lost) {
         jobq_worker_abandon_connection(worker->worker);
     }
@@ -184,7 +185,7 @@ static void end_transaction(void *state, connection_entry *entry, zend_object *d
 {
     rollback_state *rollback = state;
     const bool had_autocommit = entry->autocommit;
-    entry->autocommit = php_jobq_db_has_autocommit(db, entry->name);
+    entry->autocommit = php_jobq_db_has_autocommit(db, entry->client);
     if (rollback->after_job && had_autocommit && !entry->autocommit) {
         /* Later jobs would not commit their writes, so the worker replaces this process. */
         jobq_worker_retire(rollback->worker, ZEND_STRL("a job has left autocommit turned off"));
@@ -205,7 +206,7 @@ static void end_transaction(void *state, connection_entry *entry, zend_object *d
     /* With autocommit, user code has begun the transaction explicitly and forgotten to end it.
      * Without autocommit, any query begins a transaction, so only a failed rollback is reported. */
     if ((entry->autocommit || rollback_failed) && !rollback->uncommitted) {
-        rollback->uncommitted = zend_string_init(entry->name, strlen(entry->name), false);
+        rollback->uncommitted = zend_string_init(entry->client, strlen(entry->client), false);
     }
 }
 
@@ -215,7 +216,7 @@ static void end_transaction(void *state, connection_entry *entry, zend_object *d
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job)
 {
     rollback_state rollback = {.worker = worker->worker, .after_job = after_job};
-    visit_all(worker, (traversal){.visit = end_transaction, .state = &rollback});
+    visit_all(worker, (connection_visitor){.visit = end_transaction, .state = &rollback});
     return rollback.uncommitted;
 }
 
@@ -229,10 +230,10 @@ const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
             continue;
         }
         const bool open =
-            php_jobq_db_in_transaction(db) && php_jobq_db_has_autocommit(db, entry->name);
+            php_jobq_db_in_transaction(db) && php_jobq_db_has_autocommit(db, entry->client);
         OBJ_RELEASE(db);
         if (open) {
-            return entry->name;
+            return entry->client;
         }
     }
     return NULL;

@@ -6,6 +6,9 @@
  * core_queue_store_flow() begins the flow, sets its then/catch/finally jobs, adds the members one
  * at a time and commits it. A dry run only validates them and chooses the flow's id, so that the
  * flow can be stored under that id after the application's transaction has committed.
+ *
+ * CORE_CALL(queue, rc, call) runs `rc = call` with the Queue locked. core_check() fails if `rc` is
+ * an error, and also if an exception is already set.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -32,9 +35,9 @@ static bool set_callbacks(flow_builder *builder, PyObject *const *callbacks)
     return true;
 }
 
-/* Adds one member, or raises and returns false. In a chain or batch, `member` is the job. In a
- * graph, it is the tuple (job, key, list of the keys of its dependencies). */
-static bool add_member(flow_builder *builder, PyObject *member)
+/* Adds one member, or raises. In a chain or batch, `member` is the job. In a graph, it is the tuple
+ * (job, key, list of the keys of its dependencies). */
+static void add_member(flow_builder *builder, PyObject *member)
 {
     PyObject *job = member, *key_object = NULL, *after_list = NULL;
     const char *key = NULL;
@@ -42,11 +45,11 @@ static bool add_member(flow_builder *builder, PyObject *member)
     int rc = 0;
     if (builder->kind == JOBQ_FLOW_GRAPH) {
         if (!PyArg_ParseTuple(member, "OOO", &job, &key_object, &after_list)) {
-            return false;
+            return;
         }
         key = core_read_cstring(key_object, "key");
         if (!key || !core_names_read(&after, after_list, "after")) {
-            return false;
+            return;
         }
     }
 
@@ -55,9 +58,8 @@ static bool add_member(flow_builder *builder, PyObject *member)
         CORE_CALL(builder->queue, rc,
                   jobq_flow_add(builder->flow, builder->message, key, after.names, after.count));
     }
-    const bool ok = core_check(builder->queue->state, rc);
+    core_check(builder->queue->state, rc);
     core_names_free(&after);
-    return ok;
 }
 
 /* Fires job.pushed for the members that have been stored since the last call. The library stores a

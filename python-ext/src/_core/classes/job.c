@@ -19,8 +19,9 @@ static PyObject *make_tags(const char *tags)
 {
     PyObject *text, *list;
 
-    if (!tags)
+    if (!tags) {
         return PyList_New(0);
+    }
     text = core_str_or_none(tags);
     list = text ? PyObject_CallMethod(text, "split", "s", ",") : NULL;
     Py_XDECREF(text);
@@ -80,12 +81,14 @@ static bool copy_attributes(core_job *self, const jobq_job *job)
            init_attribute(&self->context, make_context(job));
 }
 
+/* Creates a Job. It owns `job` only if that came from Queue.reserve() (CORE_JOB_RESERVED).
+ * `error_out` is as for decode_payload(), or NULL to leave the payload None. */
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out)
 {
     core_state *state = queue->state;
     core_job *self = (core_job *)PyType_GenericAlloc(state->job_type, 0);
     if (!self) {
-        jobq_job_free(job);
+        jobq_job_free(job); /* does nothing if the worker owns it */
         return NULL;
     }
 
@@ -97,7 +100,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->job = job;
     self->kind = kind;
     self->has_steps = jobq_job_may_have_steps(job);
-    self->needs_lock = kind == CORE_JOB_RESERVED;
+    self->needs_lock = kind == CORE_JOB_RESERVED; /* it uses the Queue's connection */
     core_job_copy_numbers(self);
     if (!copy_attributes(self, job)) {
         Py_DECREF(self);
@@ -200,6 +203,7 @@ static PyObject *job_enqueued_at(core_job *self, void *Py_UNUSED(closure))
     return core_time_from_ms(self->state, self->numbers[JOBQ_JOB_ENQUEUED_AT_MS]);
 }
 
+/* The type, offset and flags of an attribute that core_job_copy_numbers() sets. */
 #define NUMBER(which) T_LONGLONG, offsetof(core_job, numbers[which]), READONLY
 static PyMemberDef members[] = {
     {"id", T_OBJECT_EX, offsetof(core_job, id), READONLY, "The job's id."},

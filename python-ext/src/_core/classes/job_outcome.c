@@ -25,7 +25,7 @@ static bool set_result(core_job *self, PyObject *value)
     return ok;
 }
 
-/* Clears the pending exception, records its text in place of the job's result, and returns it. */
+/* Catches and returns the pending exception, and records its text in place of the job's result. */
 static PyObject *store_exception_as_result(core_job *self)
 {
     PyObject *error = core_exception_take();
@@ -39,22 +39,22 @@ static PyObject *store_exception_as_result(core_job *self)
     return error;
 }
 
-/* _set_result(value, encode): records a handler's return value, converted by `encode` unless that
- * is None. Returns None, or the exception if the value cannot be stored. The job is still done in
+/* _set_result(value, convert): records a handler's return value, or convert(value) if `convert`
+ * is given. Returns None, or the exception if the value cannot be stored. The job is still done in
  * that case, and readers of the result get the error. */
 PyObject *core_job_set_result(core_job *self, PyObject *args)
 {
-    PyObject *value, *encode;
-    if (!PyArg_ParseTuple(args, "OO:_set_result", &value, &encode) ||
+    PyObject *value, *convert;
+    if (!PyArg_ParseTuple(args, "OO:_set_result", &value, &convert) ||
         !core_job_check_not_ended(self)) {
         return NULL;
     }
 
-    PyObject *stored = encode != Py_None && jobq_job_is_kept(self->job)
-                           ? PyObject_CallFunctionObjArgs(encode, value, NULL)
-                           : Py_NewRef(value);
-    const bool ok = stored && set_result(self, stored);
-    Py_XDECREF(stored);
+    const bool needs_conversion = convert != Py_None && jobq_job_is_kept(self->job);
+    PyObject *result =
+        needs_conversion ? PyObject_CallFunctionObjArgs(convert, value, NULL) : Py_NewRef(value);
+    const bool ok = result && set_result(self, result);
+    Py_XDECREF(result);
     if (ok) {
         Py_RETURN_NONE;
     }

@@ -75,11 +75,12 @@ static bool set_guard(core_state *state, jobq_message *message, PyObject *value)
         return true;
     }
     PyObject *guard = core_encode_bytes(state, value, "guard");
-    const int rc =
-        guard ? jobq_message_set_guard(message, JOBQ_FORMAT_MSGPACK, PyBytes_AsString(guard),
-                                       (size_t)PyBytes_Size(guard))
-              : 0;
-    Py_XDECREF(guard);
+    if (!guard) {
+        return false;
+    }
+    const int rc = jobq_message_set_guard(message, JOBQ_FORMAT_MSGPACK, PyBytes_AsString(guard),
+                                          (size_t)PyBytes_Size(guard));
+    Py_DECREF(guard);
     return core_check(state, rc);
 }
 
@@ -169,10 +170,12 @@ bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *
         return core_message_fill(state, message, item, NULL, NULL, /* from_kwargs */ false) &&
                core_message_add_trace(state, message);
     }
-    if (PyTuple_Check(item) || !PyObject_HasAttrString(item, "message")) {
+    const bool is_task = !PyTuple_Check(item) && PyObject_HasAttrString(item, "message");
+    if (!is_task) {
         return fill_from_tuple(state, message, item);
     }
-    PyObject *tuple = PyObject_CallMethod(item, "message", NULL); /* a task without arguments */
+    /* task.message() returns the tuple for a call of the task without arguments. */
+    PyObject *tuple = PyObject_CallMethod(item, "message", NULL);
     const bool ok = tuple && fill_from_tuple(state, message, tuple);
     Py_XDECREF(tuple);
     return ok;

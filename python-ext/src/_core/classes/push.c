@@ -108,12 +108,30 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
 /* ---- push_many() ----------------------------------------------------------------------------- */
 
 /* The jobs that push_many() passes in one call, and their results. An item is (name,), (name,
- * payload) or (name, payload, {option: value}). */
+ * payload) or (name, payload, {option: value}). Large payloads can fill `bulk` early, so a chunk
+ * may be sent in several parts. */
 typedef struct {
     core_queue *queue;
     PyObject *items, *results; /* lists of the same length */
     jobq_bulk *bulk;           /* the unsent messages, each with the index of its item */
 } push_chunk;
+
+/* Sets the i-th item's result from its sent message, and fires job.pushed if the job is new. */
+static bool report_result(push_chunk *chunk, int64_t i, const jobq_message *message)
+{
+    core_queue *queue = chunk->queue;
+    const int rc = jobq_message_result(message);
+    PyObject *result = rc >= 0 ? PyUnicode_FromString(jobq_message_id(message))
+                               : core_error_make(queue->state, jobq_message_error(message));
+    if (!result || PyList_SetItem(chunk->results, i, result) < 0) {
+        return false;
+    }
+    if (!queue->on_pushed || rc != JOBQ_PUSH_STORED) {
+        return true;
+    }
+    PyObject *name = PyTuple_GetItem(PyList_GetItem(chunk->items, i), 0);
+    return name && fire_pushed(queue, message, name);
+}
 
 /* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
 static bool send_pending(push_chunk *chunk)
@@ -124,14 +142,7 @@ static bool send_pending(push_chunk *chunk)
     CORE_CALL(chunk->queue, rc, jobq_bulk_send(chunk->bulk, chunk->queue->queue));
     bool ok = core_check(chunk->queue->state, rc);
     while (ok && (message = jobq_bulk_result(chunk->bulk, &i))) {
-        PyObject *result = jobq_message_result(message) >= 0
-                               ? PyUnicode_FromString(jobq_message_id(message))
-                               : core_error_make(chunk->queue->state, jobq_message_error(message));
-        ok = result && PyList_SetItem(chunk->results, i, result) == 0;
-        if (ok && chunk->queue->on_pushed && jobq_message_result(message) == JOBQ_PUSH_STORED) {
-            PyObject *name = PyTuple_GetItem(PyList_GetItem(chunk->items, i), 0);
-            ok = name && fire_pushed(chunk->queue, message, name);
-        }
+        ok = report_result(chunk, i, message);
     }
     return ok;
 }
@@ -158,7 +169,8 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
     if (total < 0 || !core_queue_check_may_push(self)) {
         return NULL;
     }
-    push_chunk chunk = {self, items, PyList_New(total), jobq_bulk_new()};
+    push_chunk chunk = {
+        .queue = self, .items = items, .results = PyList_New(total), .bulk = jobq_bulk_new()};
     bool ok = chunk.results && chunk.bulk;
     if (!ok) {
         PyErr_NoMemory();

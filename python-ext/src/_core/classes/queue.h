@@ -32,16 +32,19 @@ void core_lock_release(core_lock *self);
 /* ---- the Queue object ------------------------------------------------------------------------ */
 
 struct core_queue {
-    PyObject ob_base;  /* the header of every Python object */
-    core_state *state; /* of the extension module */
-    jobq_queue *queue; /* the handle */
+    PyObject ob_base;      /* the header of every Python object */
+    core_state *state;     /* of the extension module */
+    jobq_queue *queue;     /* the handle */
+    core_lock lock;        /* library handles are not thread-safe */
+    jobq_message *message; /* a buffer for the next job to push; NULL while in use */
+
     /* The list of all Queues, state->queues. `link` is the address of the pointer to this one. */
     core_queue *next, **link;
-    jobq_message *message; /* a buffer for the next job to push; NULL while in use */
-    core_lock lock;        /* library handles are not thread-safe */
-    PyObject *on_pushed;   /* fires job.pushed, given (id, name, queue[, info]); or NULL */
-    /* NULL, or a callable for Job.add_members(). It returns a view if the caller has a transaction
-     * open, and otherwise None. */
+
+    /* Callbacks, set by the package's Python code: */
+    PyObject *on_pushed; /* fires job.pushed, given (id, name, queue[, info]); or NULL */
+    /* NULL, or a callable that returns a view if the application has a transaction open, and
+     * otherwise None. Job.add_members() uses it to add jobs to a batch inside that transaction. */
     PyObject *get_current_view;
     /* NULL, or (framework name, object). Queue.forget() calls the object to erase what the
      * framework has stored about a job, such as Celery's result (eraser.c). */

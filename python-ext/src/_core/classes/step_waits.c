@@ -33,7 +33,7 @@ PyObject *core_job_wait_for(core_job *self, PyObject *args)
     core_names names = {0};
     jobq_step step = {0};
     PyObject *list, *timeout, *result = NULL;
-    int64_t ms = -1;
+    int64_t ms = -1; /* no timeout */
     size_t index = 0;
     if (PyArg_ParseTuple(args, "O!O", &PyList_Type, &list, &timeout) &&
         (timeout == Py_None || core_read_duration(timeout, "timeout", &ms)) &&
@@ -79,15 +79,16 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     }
 
     WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
-    core_job_copy_numbers(self);
+    core_job_copy_numbers(self); /* storing a step resets counters such as Job.failures */
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
+    /* SKIPPED means that the job is being undone, and this call has no stored outcome. */
     const bool has_outcomes = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
     for (size_t i = 0; list && has_outcomes && i < call->count; i++) {
         core_list_add(&list, core_step_make_tuple(self, &children[i]));
     }
 
-    /* The call's own value and result would only repeat the children's results, so they are not
-     * decoded. In an undo, the value is a checkpoint and is needed. */
+    /* Avoid decoding the children's results twice. The call's step repeats them in `value` or, for
+     * an undo, in `result`. An undo's `value` is its saved progress, which Python needs. */
     step.result = (jobq_step_value){0};
     if (step.state != JOBQ_STEP_UNDO) {
         step.value = (jobq_step_value){0};
@@ -97,7 +98,7 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     return result;
 }
 
-/* _call(name, tuple of jobs, keys, timeout or None, options of the undo, undoable) runs child jobs,
+/* _call(name, tuple of jobs, keys, timeout or None, options of the undo, has_undo) runs child jobs,
  * and returns what call_children() does. `keys` are bytes that identify the jobs, to detect that a
  * later run passes others. The public methods call the timeout `within`. */
 PyObject *core_job_call(core_job *self, PyObject *args)
@@ -106,7 +107,7 @@ PyObject *core_job_call(core_job *self, PyObject *args)
     PyObject *items, *timeout, *options;
     int has_undo;
     const char *keys;
-    int64_t ms = -1;
+    int64_t ms = -1; /* no timeout */
     if (!PyArg_ParseTuple(args, "O&O!yOO!p", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
                           &timeout, &PyDict_Type, &options, &has_undo) ||
         (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
@@ -114,7 +115,7 @@ PyObject *core_job_call(core_job *self, PyObject *args)
     }
 
     const size_t n = (size_t)PyTuple_Size(items);
-    jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children));
+    jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children)); /* n may be 0 */
     if (!children) {
         return PyErr_NoMemory();
     }
@@ -135,7 +136,8 @@ PyObject *core_job_call(core_job *self, PyObject *args)
     return result;
 }
 
-/* _reject_wait(name) raises the error for two sleeps, waits or calls at the same time. */
+/* _reject_wait(name) raises the error for two sleeps, waits or calls at the same time, as with
+ * asyncio.gather(). */
 PyObject *core_job_reject_wait(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
