@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The state of one invocation of the command line: its parsed arguments and its store connection.
- * commands.c has the command table, options.c the option table, and cmd/ the commands themselves.
+ * commands.c lists the commands, option_table.c lists their options, and cmd/ implements them.
  *
  * The binding is the host program that embeds the command line: the jobqueue program, PHP or
  * Python.
@@ -70,14 +70,14 @@ typedef struct {
 
     /* work and restart */
     const char *source; /* the code that runs the jobs: --exec, --bootstrap or --app */
-    const char *name;
+    const char *name;   /* of the workers to restart */
     jobq__arg_list queues;
     bool reload;
 
     /* stats and status */
     int64_t minutes, interval_ms;
     int64_t max_backlog, max_age_ms; /* -1 if not given */
-    bool max_after_colon;            /* the arguments may be QUEUE:MAX */
+    bool max_after_colon;            /* the arguments may include --max: "queue:monitor mail:100" */
     bool watch;
 
     /* serve */
@@ -91,22 +91,31 @@ typedef struct {
 } jobq__cli_args;
 
 typedef struct {
-    jobq_console binding;               /* from the host program; fields that it lacks are zero */
-    const char *program, *program_file; /* display name and argv[0] */
+    /* Set by the parser */
     const struct jobq__command *command;
     jobq__cli_args parsed;
-    jobq_conf *conf;   /* options for the library, such as --tries; NULL if the command has none */
-    jobq_queue *queue; /* the handle of the store and all its queues; set by jobq__cli_open */
-    bool owns_queue;
+    jobq_conf *conf; /* options for the library, such as --tries; NULL if the command has none */
+
+    /* From the host program */
+    jobq_console binding;               /* fields that the host lacks are zero */
+    const char *program, *program_file; /* display name and argv[0] */
+
+    /* From the command table. A command may change it before it calls jobq__cli_open. */
     jobq__if_missing if_missing;
+
+    /* Set by jobq__cli_open */
+    jobq_queue *queue;  /* the handle of the store and all its queues */
+    bool owns_queue;    /* false if the handle is the application's */
     bool store_missing; /* the store does not exist, and `queue` is an empty substitute */
     const char *display_dsn;
-    /* The JSON object to which the command writes its result. Without --json the writes have no
-     * effect, so they need no condition. The object is closed when the command returns, or before
-     * an error or notice that follows a complete member. */
+
+    /* Output. A command writes its result to the object `json`. Without --json the writes have no
+     * effect, so they need no condition. Printing an error or notice closes the object, unless a
+     * list or object inside it is still open. */
     jobq__json *json;
     jobq__terminal terminal;
-    jobq__arena arena; /* freed when the command returns */
+
+    jobq__arena arena; /* for temporary strings and lists; freed when the command returns */
 } jobq__cli;
 
 /* These functions return 0, or print an error and return the exit code. */

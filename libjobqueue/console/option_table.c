@@ -178,12 +178,17 @@ static int add_list(jobq__cli *cli, const jobq__cli_option *option, const char *
 #define SELECTOR_COMMANDS "pause resume limit"
 #define FIELD(member) offsetof(jobq__cli_args, member)
 
-/* Each entry has the name, placeholder, description, commands, member and setter. A name appears
- * several times if its meaning depends on the command. For example, --tag is part of a filter,
- * which finds existing jobs, or of a selector, which says to which jobs a pause or limit
+/* A row is {name, placeholder, description, commands, member, setter}. A flag has no placeholder,
+ * and an option without a description is hidden. The help lists the options in this order.
+ *
+ * A name appears several times if its meaning depends on the command. For example, --tag is part of
+ * a filter, which finds existing jobs, or of a selector, which says to which jobs a pause or limit
  * applies. */
 const jobq__cli_option jobq__cli_options[] = {
+    /* This comes first because "move" requires it. */
     {"to", "QUEUE", "the queue to which the jobs move", "move", FIELD(to), set_string},
+
+    /* Finding jobs */
     {"state", "STATE",
      "ready, delayed, blocked, waiting (those three), retrying (waiting after a failure), "
      "running (including prefetched jobs), done, dead or any",
@@ -216,6 +221,8 @@ const jobq__cli_option jobq__cli_options[] = {
      FIELD(filter.older_than_ms), set_older_than},
     {"newer-than", "DURATION", "the opposite of --older-than", FILTER_COMMANDS,
      FIELD(filter.newer_than_ms), set_newer_than},
+
+    /* Retrying, deleting and other actions on the jobs that were found */
     {"all", NULL, "select jobs without a filter", ACTION_COMMANDS, FIELD(all), set_flag},
     {"dry-run", NULL, "show what would be done without changing anything", ACTION_COMMANDS,
      FIELD(dry_run), set_flag},
@@ -228,6 +235,8 @@ const jobq__cli_option jobq__cli_options[] = {
      "retry rerun", FIELD(assignments), add_pair},
     {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
      "forget clear", FIELD(without_undo), set_flag},
+
+    /* Pauses and limits */
     {"all", NULL, "apply to all queues", "pause resume", FIELD(all), set_flag},
     {"worker", "WORKER", "instead of queues, one worker (an id) or all workers of a host",
      "pause resume", FIELD(worker), set_once},
@@ -244,10 +253,11 @@ const jobq__cli_option jobq__cli_options[] = {
      FILTER_COMMANDS " " SELECTOR_COMMANDS, FIELD(exact_name), set_flag},
     {"ttl", "DURATION", "resume automatically after this time (default 0: never)", "pause",
      FIELD(ttl_ms), set_seconds},
-    {"queue", "QUEUE,...", "only workers that serve one of these queues", "restart", FIELD(queues),
-     add_list},
-    {"name", "NAME", "only workers that were started with this --name", "restart", FIELD(name),
-     set_string},
+    {"remove", NULL, "remove the limit", "limit", FIELD(remove), set_flag},
+
+    /* Waiting, cancelling, signalling and confirming */
+    {"timeout", "DURATION", "maximum time to wait; 0 checks once (default: no limit)", "wait",
+     FIELD(wait_ms), set_seconds},
     {"hard", NULL,
      "interrupt running jobs as on a timeout: raise an exception, then kill the process", "cancel",
      FIELD(hard), set_flag},
@@ -255,6 +265,8 @@ const jobq__cli_option jobq__cli_options[] = {
      FIELD(signal_key), set_string},
     {"force", NULL, "skip the confirmation prompt", ACTION_COMMANDS " clear", FIELD(force),
      set_flag},
+
+    /* Pushing and scheduling */
     {"context", "KEY=VALUE", "attach a context value to the job; may be repeated", "push schedule",
      FIELD(contexts), add_pair},
     {"raw", NULL,
@@ -268,11 +280,10 @@ const jobq__cli_option jobq__cli_options[] = {
     {"remove", NULL, "remove the schedule", "schedule", FIELD(remove), set_flag},
     {"next", "N", "number of upcoming runs to print, 1 to 1000 (default 5)", "schedule",
      FIELD(next_runs), set_count},
+
+    /* Monitoring */
     {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440, or a time such as 6h",
      "stats", FIELD(minutes), set_minutes},
-    {"timeout", "DURATION", "maximum time to wait; 0 checks once (default: no limit)", "wait",
-     FIELD(wait_ms), set_seconds},
-    {"remove", NULL, "remove the limit", "limit", FIELD(remove), set_flag},
     {"watch", NULL, "show an interactive view of all queues and workers", "stats", FIELD(watch),
      set_flag},
     {"interval", "DURATION", "time between refreshes of --watch (default 1)", "stats",
@@ -281,10 +292,18 @@ const jobq__cli_option jobq__cli_options[] = {
      FIELD(max_backlog), set_threshold},
     {"max-age", "DURATION", "maximum waiting time of the oldest ready job", "status",
      FIELD(max_age_ms), set_seconds},
+
+    /* Workers */
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
      "work", FIELD(queues), add_list},
     {"reload", NULL, "restart gracefully when a loaded source file changes (for development)",
      "work", FIELD(reload), set_flag},
+    {"queue", "QUEUE,...", "only workers that serve one of these queues", "restart", FIELD(queues),
+     add_list},
+    {"name", "NAME", "only workers that were started with this --name", "restart", FIELD(name),
+     set_string},
+
+    /* The dashboard's server */
     {"listen", "HOST:PORT", "address to listen on (default 127.0.0.1:8079)", "serve", FIELD(listen),
      set_string},
     {"token-file", "FILE",
@@ -302,6 +321,8 @@ const jobq__cli_option jobq__cli_options[] = {
      FIELD(path_prefix), set_string},
     {"assets", "DIRECTORY", "serve the dashboard's files from this directory (for development)",
      "serve", FIELD(assets), set_string},
+
+    /* Global options */
     {"dsn", "DSN",
      "store DSN, or a connection NAME defined by $JOBQUEUE_DSN_NAME (default: "
      "$JOBQUEUE_DSN, then sqlite:jobqueue.db)",

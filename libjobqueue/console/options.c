@@ -64,14 +64,24 @@ static void type_placeholder(const char *type, char *out, size_t size)
             *out = (char)(*out - 'a' + 'A');
 }
 
+/* Counts down to the i-th option. Call it for each candidate, with *to_skip starting at i. */
+static bool is_reached(size_t *to_skip)
+{
+    if (*to_skip == 0)
+        return true;
+    --*to_skip;
+    return false;
+}
+
 /* Gets the i-th library option of a scope, that is, of a place where options can be set, such as a
  * worker or a push. */
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
 {
+    size_t to_skip = i;
     jobq_option_info info;
 
     for (size_t k = 0; jobq_conf_describe(k, &info); k++) {
-        if (!(info.scopes & scope) || i-- > 0)
+        if (!(info.scopes & scope) || !is_reached(&to_skip))
             continue;
         *out = (jobq__option_view){.description = info.description,
                                    .default_value = info.default_value,
@@ -106,26 +116,30 @@ static bool accepts_source(const jobq_console *binding, const jobq__command *com
 }
 
 /* Gets the command's i-th visible option, or returns false past the end. The source option comes
- * first, then the console options, then the library options. Each option that is passed over
- * decrements `i`, so the wanted one is reached at 0. */
+ * first, then the console options, then the library options. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out)
 {
-    if (accepts_source(binding, command) && i-- == 0) {
+    size_t to_skip = i;
+
+    if (accepts_source(binding, command) && is_reached(&to_skip)) {
         describe_source_option(binding, out);
         if (command->run == jobq__cmd_forget)
             out->description = "use this application's store, and also erase its own records";
         return true;
     }
 
-    for (size_t k = 0; k < jobq__cli_option_count; k++)
-        if (jobq__cli_options[k].description && accepts_option(command, &jobq__cli_options[k]) &&
-            i-- == 0) {
-            describe_console_option(&jobq__cli_options[k], out);
+    for (size_t k = 0; k < jobq__cli_option_count; k++) {
+        const jobq__cli_option *option = &jobq__cli_options[k];
+        const bool is_visible = option->description != NULL;
+
+        if (is_visible && accepts_option(command, option) && is_reached(&to_skip)) {
+            describe_console_option(option, out);
             return true;
         }
+    }
 
-    if (!command || !command->scope || !jobq__option_in_scope(command->scope, i, out))
+    if (!command || !command->scope || !jobq__option_in_scope(command->scope, to_skip, out))
         return false;
     /* A framework's work command counts the jobs of each child process, not of the whole worker. */
     if (binding->limits_per_child && strcmp(out->name, "max-jobs") == 0)

@@ -7,7 +7,8 @@
  *     payload (the "body")                 argument map
  *     {"order": 42, "address": {...}}      {"order": 42}
  *     ["a", 7]                             {"0": "a", "1": 7}
- *     {"$arguments": {"order": 42}, ...}   {"order": 42}      (from a framework's adapter)
+ *     {"id": {"$py:uuid": "9f..."}}        {"id": "9f..."}    (Python's type tag is "unwrapped")
+ *     {"$arguments": {"order": 42}, ...}   {"order": 42}      (the "envelope" of a framework's job)
  *
  * Long strings and lists are cut. A worker builds the map for every job that it completes, so
  * values are copied in their encoded form.
@@ -38,12 +39,14 @@ static bool is_scalar_argument(const jobq_token *token)
 
 static bool is_argument(const jobq__value *v)
 {
+    jobq_slice elements;
     jobq__value element;
 
     if (v->token.kind != JOBQ_LIST)
         return is_scalar_argument(&v->token);
-    for (jobq_slice elements = jobq__value_contents(v);
-         jobq__value_take_unwrapped(&elements, &element);)
+
+    elements = jobq__value_contents(v);
+    while (jobq__value_take_unwrapped(&elements, &element))
         if (!is_scalar_argument(&element.token))
             return false;
     return true;
@@ -78,8 +81,9 @@ static inline void add_string(jobq__buf *out, const char *p, size_t n, const cha
     out->n += 2 + length;
 }
 
-/* Truncates a long string. The result stays longer than any value that a filter accepts, so that it
- * cannot match by accident. */
+/* Truncates a long string. The result stays longer than JOBQ__ARGUMENT_MAX_BYTES, the most that a
+ * filter accepts, so that it cannot match by accident. The cut is one byte past that limit. It may
+ * move back by up to 3 bytes to keep a character whole, but the ellipsis adds 3. */
 static void add_truncated_string(jobq__buf *out, const char *p, size_t n)
 {
     if (n > JOBQ__ARGUMENT_MAX_BYTES)
@@ -116,7 +120,8 @@ static void add_list(jobq__buf *out, const jobq__value *list)
 {
     const bool is_cut = list->token.as.count > JOBQ__ARGUMENTS_MAX;
     const size_t count = is_cut ? JOBQ__ARGUMENTS_MAX : list->token.as.count;
-    const uint8_t start[] = {MSGPACK_ARRAY16, 0, (uint8_t)(count + is_cut)};
+    const size_t length = is_cut ? count + 1 : count;
+    const uint8_t start[] = {MSGPACK_ARRAY16, /* high byte */ 0, (uint8_t)length};
     jobq_slice elements = jobq__value_contents(list);
     jobq__value element;
 

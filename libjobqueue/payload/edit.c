@@ -116,27 +116,39 @@ static jobq__entry *require_visible_argument(const jobq__editor *editor, const c
     return NULL;
 }
 
+/* Splits an envelope, and then the copy of the arguments inside it. */
+static int split_envelope(jobq__editor *editor, const jobq__header *header, jobq_slice body)
+{
+    const int rc = jobq__payload_split(header, body, editor->arena, &editor->envelope);
+
+    if (rc < 0)
+        return rc;
+    /* An adapter that can apply edits says so by including this entry. */
+    if (!find_entry(&editor->envelope, EDITS_KEY))
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "its arguments are not plain data, but serialized by its "
+                               "framework; dispatch a new job from the application");
+    return jobq__payload_split(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
+                               editor->arena, &editor->arguments);
+}
+
 int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
                       jobq_slice body)
 {
     int rc;
 
     *editor = (jobq__editor){.arena = arena};
-    rc = jobq__payload_split(header, body, arena, &editor->arguments);
-    if (rc == 0 && jobq__payload_has_envelope(header, body)) {
-        editor->envelope = editor->arguments;
-        /* An adapter that can apply edits says so by including this entry. */
-        if (!find_entry(&editor->envelope, EDITS_KEY))
-            return jobq__error_set(JOBQ_EUNSUPPORTED,
-                                   "its arguments are not plain data, but serialized by its "
-                                   "framework; dispatch a new job from the application");
-        rc = jobq__payload_split(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
-                                 arena, &editor->arguments);
-    }
-    for (size_t i = 0; i < editor->arguments.count && rc == 0; i++)
-        if (!editor->arguments.items[i].is_hidden)
+    if (jobq__payload_has_envelope(header, body))
+        rc = split_envelope(editor, header, body);
+    else
+        rc = jobq__payload_split(header, body, arena, &editor->arguments);
+    if (rc < 0)
+        return rc;
+
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_visible(&editor->arguments.items[i]))
             return 0;
-    return rc < 0 ? rc : jobq__error_set(JOBQ_EUNSUPPORTED, "it has no visible arguments");
+    return jobq__error_set(JOBQ_EUNSUPPORTED, "it has no visible arguments");
 }
 
 /* Applies "NAME=VALUE", which keeps the argument's type, or "NAME:=JSON", which may change it. */
@@ -144,7 +156,8 @@ int jobq__editor_assign(jobq__editor *editor, const char *assignment)
 {
     const size_t equals_at = strcspn(assignment, "=");
     const bool is_json = equals_at > 0 && assignment[equals_at - 1] == ':';
-    const char *name = jobq__arena_copy(editor->arena, assignment, equals_at - is_json);
+    const size_t name_length = is_json ? equals_at - 1 : equals_at;
+    const char *name = jobq__arena_copy(editor->arena, assignment, name_length);
     jobq__entry *entry;
 
     if (!name)
@@ -156,6 +169,7 @@ int jobq__editor_assign(jobq__editor *editor, const char *assignment)
                  : jobq__error_code();
 }
 
+/* Applies the object from jobq__editor_to_json, after the operator has edited its values. */
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
 {
     const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
@@ -218,7 +232,7 @@ static int join_entries(const jobq__editor *editor, const jobq__entries *entries
 {
     jobq__buf whole = {0};
 
-    jobq__buf_add(&whole, entries->start.p, entries->start.n);
+    jobq__buf_add(&whole, entries->start.p, entries->start.n); /* opens the map or list */
     for (size_t i = 0; i < entries->count; i++) {
         const jobq__entry *entry = &entries->items[i];
         const jobq_slice value = entry->new_value.p ? entry->new_value : entry->value;
@@ -270,11 +284,15 @@ int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *
 {
     int rc = list_names(editor, is_changed, names_out);
 
-    if (rc >= 0)
-        rc = join_entries(editor, &editor->arguments, body_out);
-    if (rc < 0 || !has_envelope(editor))
+    if (rc < 0)
         return rc;
-    editor->envelope.items[ARGUMENTS_ENTRY].new_value = *body_out;
+    if (!has_envelope(editor))
+        return join_entries(editor, &editor->arguments, body_out);
+
+    rc = join_entries(editor, &editor->arguments,
+                      &editor->envelope.items[ARGUMENTS_ENTRY].new_value);
+    if (rc < 0)
+        return rc;
     rc = update_edits(editor);
     return rc < 0 ? rc : join_entries(editor, &editor->envelope, body_out);
 }

@@ -22,13 +22,15 @@
 #define JOBQ__ARGUMENTS_KEY "$arguments"
 
 typedef struct jobq__entry_iterator {
-    jobq_slice rest; /* the unread MessagePack */
-    size_t count, position;
-    bool has_keys;
+    /* Set by jobq__entries_open: */
+    jobq_slice rest;        /* the unread MessagePack */
+    size_t count, position; /* the number of entries, and how many have been read */
+    bool has_keys;          /* the entries are those of a map */
     const char *sensitive;  /* the names to hide, separated by commas, or NULL */
     jobq_writer *converted; /* holds the MessagePack of a JSON body */
-    bool is_out_of_memory;
-    /* The current entry: */
+    bool is_out_of_memory;  /* that conversion failed, so there seem to be no entries */
+
+    /* The current entry, valid after jobq__entries_next has returned true: */
     jobq_slice name;
     jobq__value value;
     char digits[JOBQ__INTEGER_TEXT_SIZE]; /* holds a name that is a number */
@@ -50,8 +52,8 @@ static inline jobq_slice jobq__entries_convert_json(jobq__entry_iterator *entrie
     return msgpack;
 }
 
-/* Points the iterator at the entries of an encoded map or list. A scalar counts as a list with one
- * element, and nil as an empty list. */
+/* The last step of jobq__entries_open. Points an iterator that has read nothing yet at a
+ * MessagePack map or list. A scalar counts as a list with one element, and nil as an empty list. */
 static inline void jobq__entries_begin(jobq__entry_iterator *entries, jobq_slice encoded)
 {
     jobq_token root;

@@ -99,26 +99,36 @@ static size_t read_count(header_reader *in, jobq_kind kind, size_t min, size_t m
     return require(in, is_valid, message) ? t.as.count : 0;
 }
 
-static void read_backoff(header_reader *in, bool exponential)
+static void read_backoff_list(header_reader *in)
 {
-    const char *message =
-        exponential ? "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0"
-                    : "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0";
-    const size_t n = read_count(in, JOBQ_LIST, exponential ? 2 : 1,
-                                exponential ? 2 : JOBQ__HEADER_BACKOFF_MAX, message);
+    static const char message[] = "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0";
+    const size_t n = read_count(in, JOBQ_LIST, 1, JOBQ__HEADER_BACKOFF_MAX, message);
 
     for (size_t i = 0; i < n; i++)
         in->header.backoff_ms[i] = read_number(in, message);
     in->header.has_backoff = true;
-    in->header.backoff_exponential = exponential;
-    in->header.backoff_count = (uint8_t)(exponential ? 0 : n);
+    in->header.backoff_exponential = false;
+    in->header.backoff_count = (uint8_t)n;
+}
+
+static void read_exponential_backoff(header_reader *in)
+{
+    static const char message[] =
+        "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0";
+
+    read_count(in, JOBQ_LIST, 2, 2, message);
+    in->header.backoff_ms[0] = read_number(in, message); /* the base */
+    in->header.backoff_ms[1] = read_number(in, message); /* the cap */
+    in->header.has_backoff = true;
+    in->header.backoff_exponential = true;
+    in->header.backoff_count = 0;
 }
 
 static void read_context(header_reader *in)
 {
     static const char message[] = "\"c\" (context) must be a map of strings to strings";
     const size_t n = read_count(in, JOBQ_MAP, 0, SIZE_MAX, message);
-    jobq__pair *pairs = allocate(in, (n ? n : 1) * sizeof(*pairs));
+    jobq__pair *pairs = allocate(in, n * sizeof(*pairs));
 
     for (size_t i = 0; pairs && i < n; i++) {
         pairs[i].key = read_string(in, message);
@@ -128,6 +138,8 @@ static void read_context(header_reader *in)
     in->header.context_count = n;
 }
 
+/* A flow is a batch or graph of jobs. Its `home` is the queue that holds its data. Only a member of
+ * a graph has a `key`. */
 static void read_flow(header_reader *in)
 {
     static const char message[] = "\"f\" (flow) must be a list of two or three short strings";
@@ -153,14 +165,16 @@ static void read_arguments(header_reader *in)
 static void read_unknown(header_reader *in, size_t start)
 {
     const jobq_token first = next_token(in);
+    size_t entry_size;
 
-    if (!in->unknown)
+    if (!in->unknown) /* make room for all remaining entries at once */
         in->unknown = allocate(in, in->map.n - start);
-    if (!in->unknown || jobq__reader_copy(&in->reader, &first, NULL) < 0)
+    if (!in->unknown || jobq__reader_copy(&in->reader, &first, /* only skip it */ NULL) < 0)
         return; /* the reader repeats its error for the next token */
-    memcpy(in->unknown + in->header.unknown.n, (const char *)in->map.p + start,
-           in->reader.at - start);
-    in->header.unknown = (jobq_slice){in->unknown, in->header.unknown.n + in->reader.at - start};
+
+    entry_size = in->reader.at - start;
+    memcpy(in->unknown + in->header.unknown.n, (const char *)in->map.p + start, entry_size);
+    in->header.unknown = (jobq_slice){in->unknown, in->header.unknown.n + entry_size};
     in->header.unknown_count++;
 }
 
@@ -196,8 +210,10 @@ static void read_entry(header_reader *in)
         JOBQ__HEADER_INTEGERS(READ_INTEGER)
         JOBQ__HEADER_STRINGS(READ_STRING)
     case FIELD_BACKOFF:
+        read_backoff_list(in);
+        break;
     case FIELD_EXPONENTIAL:
-        read_backoff(in, f == FIELD_EXPONENTIAL);
+        read_exponential_backoff(in);
         break;
     case FIELD_RETRY_AT:
     case FIELD_RETRY_IN:
@@ -247,13 +263,9 @@ static int read_map(header_reader *in)
     return in->code;
 }
 
-/* Reads the version and format. Returns 1 if a map follows, 0 if not, or an error code. */
-static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
+/* Checks the version and format bytes. Returns 0 or an error code. */
+static int check_prefix(const unsigned char *p, size_t n)
 {
-    unsigned format = n > 1 ? p[1] : 'm';
-
-    if (n > 1 && (format == 'm' || format == 'j'))
-        h_out->format = format == 'j' ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
     if (p[0] > JOBQ__HEADER_VERSION)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "job header has protocol version %u, this library reads up to %d",
@@ -262,9 +274,9 @@ static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
         return malformed("its first byte, the protocol version, is 0");
     if (n < PREFIX_SIZE)
         return malformed("its second byte, the body's format, is missing");
-    if (format != 'm' && format != 'j')
+    if (p[1] != 'm' && p[1] != 'j')
         return malformed("its second byte, the body's format, is neither 'm' nor 'j'");
-    return n > PREFIX_SIZE;
+    return 0;
 }
 
 int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
@@ -277,11 +289,15 @@ int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
         *h_out = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
         return 0;
     }
-    in.header = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
-    rc = read_prefix(bytes.p, bytes.n, &in.header);
-    if (bytes.n > 1)
-        h_out->format = in.header.format; /* even on failure, so that the body can be decoded */
-    if (rc > 0) {
+    /* The caller gets the format even on failure, so that the body can still be decoded. */
+    if (bytes.n >= PREFIX_SIZE)
+        h_out->format = p[1] == 'j' ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
+    rc = check_prefix(bytes.p, bytes.n);
+    if (rc < 0)
+        return rc;
+
+    in.header = (jobq__header){.format = h_out->format};
+    if (bytes.n > PREFIX_SIZE) {
         in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
         in.arena = arena;
         in.unknown = NULL;

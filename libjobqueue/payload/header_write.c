@@ -75,6 +75,8 @@ static void put_context(msgpack_packer *packer, const jobq__header *h)
     }
 }
 
+/* A flow is a batch or graph of jobs. Its `home` is the queue that holds its data. Only a member of
+ * a graph has a `key`. */
 static void put_flow(msgpack_packer *packer, const jobq__flow_link *flow)
 {
     msgpack_pack_array(packer, flow->key.p ? 3 : 2);
@@ -139,29 +141,38 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, header_fiel
     }
 }
 
+/* Writes the map of the `present` fields. A header that was read from the store may also have
+ * options of a newer version (h->unknown), which are copied in their encoded form. */
+static void put_options(jobq__buf *out, const jobq__header *h, unsigned present)
+{
+    size_t known_count = 0;
+    msgpack_packer packer;
+
+    for (int f = 0; f < FIELD_COUNT; f++)
+        known_count += (present >> f) & 1;
+
+    msgpack_packer_init(&packer, out, append);
+    msgpack_pack_map(&packer, known_count + h->unknown_count);
+    for (int f = 0; f < FIELD_COUNT; f++)
+        if ((present >> f) & 1)
+            put_field(&packer, h, (header_field)f);
+    if (h->unknown_count > 0)
+        jobq__buf_add(out, h->unknown.p, h->unknown.n);
+}
+
 int jobq__header_write(jobq__buf *out, const jobq__header *h)
 {
     const char prefix[PREFIX_SIZE] = {JOBQ__HEADER_VERSION,
                                       h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
     const unsigned present = present_fields(h);
+    const bool has_options = present != 0 || h->unknown_count > 0;
     const size_t start = out->n;
-    msgpack_packer packer;
-    size_t count = h->unknown_count;
 
-    if (present == 0 && count == 0 && h->format == JOBQ_FORMAT_MSGPACK)
+    if (!has_options && h->format == JOBQ_FORMAT_MSGPACK)
         return 0; /* an empty header stands for the defaults */
     jobq__buf_add(out, prefix, sizeof(prefix));
-    if (present || count) {
-        msgpack_packer_init(&packer, out, append);
-        for (int f = 0; f < FIELD_COUNT; f++)
-            count += present >> f & 1;
-        msgpack_pack_map(&packer, count);
-        for (int f = 0; f < FIELD_COUNT; f++)
-            if (present >> f & 1)
-                put_field(&packer, h, (header_field)f);
-        if (h->unknown_count > 0)
-            jobq__buf_add(out, h->unknown.p, h->unknown.n);
-    }
+    if (has_options)
+        put_options(out, h, present);
     if (!out->failed)
         return 0;
     out->n = start;

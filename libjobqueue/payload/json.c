@@ -4,6 +4,9 @@
  * non-string key or would be mistaken for the notation of a type that JSON lacks, such as
  * {"$bytes": ...}. A first pass finds those maps, and the second writes them as
  * {"$map": [[key, value], ...]}.
+ *
+ * A payload is read as tokens: a scalar, or the start of a list or map. The children of a map are
+ * its keys and values in turn, and a key's token has the flag `key`.
  */
 #include <math.h>
 
@@ -36,15 +39,16 @@ static bool needs_pairs(const jobq_token *map, const jobq_token *key)
 /* Reads the rest of the value that begins with `token`, and appends the style of each map in it. */
 static void classify_value(json_printer *printer, const jobq_token *token)
 {
-    const size_t map = printer->map_styles.n;
+    const size_t style_index = printer->map_styles.n;
     jobq_token child;
 
     if (token->kind == JOBQ_MAP)
         jobq__buf_addc(&printer->map_styles, AS_OBJECT);
-    for (size_t i = 0;
-         i < jobq__token_children(token) && jobq__reader_step(&printer->reader, &child) > 0; i++) {
+    for (size_t i = 0; i < jobq__token_children(token); i++) {
+        if (jobq__reader_step(&printer->reader, &child) <= 0)
+            break;
         if (child.key && !printer->map_styles.failed && needs_pairs(token, &child))
-            printer->map_styles.p[map] = AS_PAIRS;
+            printer->map_styles.p[style_index] = AS_PAIRS;
         classify_value(printer, &child);
     }
 }
@@ -91,8 +95,9 @@ static void add_container(json_printer *printer, const jobq_token *token)
     jobq_token child;
 
     jobq__buf_adds(&printer->out, styles[style].open);
-    for (size_t i = 0;
-         i < jobq__token_children(token) && jobq__reader_step(&printer->reader, &child) > 0; i++) {
+    for (size_t i = 0; i < jobq__token_children(token); i++) {
+        if (jobq__reader_step(&printer->reader, &child) <= 0)
+            break;
         if (i > 0)
             jobq__buf_adds(&printer->out,
                            child.key ? styles[style].before_key : styles[style].before_value);
@@ -146,11 +151,16 @@ static int run_pass(json_printer *printer, int format, const void *p, size_t n,
     int rc;
 
     jobq_reader_open(&printer->reader, format, p, n);
-    while ((rc = jobq__reader_step(&printer->reader, &token)) > 0)
+    rc = jobq__reader_step(&printer->reader, &token);
+    if (rc > 0) {
         visit(printer, &token);
+        rc = jobq__reader_step(&printer->reader, &token); /* the end, or an error from the visit */
+    }
+    if (rc < 0)
+        return rc;
+
     jobq__buf_text(&printer->out); /* adds the terminating NUL */
-    return rc == 0 && (printer->out.failed || printer->map_styles.failed) ? jobq__error_nomem()
-                                                                          : rc;
+    return printer->out.failed || printer->map_styles.failed ? jobq__error_nomem() : 0;
 }
 
 int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, size_t *n_out)
@@ -213,9 +223,11 @@ int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
     jobq_token token;
     int rc = w ? write_token(w, first) : 0;
 
-    for (size_t left = jobq__token_children(first); left > 0 && rc == 0; left--)
-        if ((rc = jobq__reader_step(r, &token)) > 0)
+    for (size_t left = jobq__token_children(first); left > 0 && rc == 0; left--) {
+        rc = jobq__reader_step(r, &token);
+        if (rc > 0)
             rc = jobq__reader_copy(r, &token, w);
+    }
     return rc;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The streaming JSON reader. It produces the same tokens as the MessagePack reader, in which a list
- * or map starts with its length. A first pass (json_count.c) therefore counts the elements.
+ * or map starts with its length. A first pass (json_count.c) therefore counts the elements. It also
+ * ensures that all brackets match and all strings are closed.
  *
  * The input is reader->p[0 .. n), and reader->at is the current offset. reader->code keeps the
  * first error. After an error, peek() finds no more input, so a sequence of steps needs only one
@@ -58,7 +59,8 @@ static int decode_string(jobq_reader *reader, jobq__buf *buf, size_t from, size_
 {
     while (from < to) {
         const char *escape = memchr(reader->p + from, '\\', to - from);
-        size_t plain = escape ? (size_t)(escape - reader->p) - from : to - from, len;
+        const size_t plain = escape ? (size_t)(escape - reader->p) - from : to - from;
+        size_t len;
 
         jobq__buf_add(buf, reader->p + from, plain);
         from += plain;
@@ -85,7 +87,7 @@ static int read_string(jobq_reader *reader, jobq__buf *buf, jobq_token *token, c
 
     if (!expect(reader, '"', message))
         return reader->code;
-    from = reader->at;
+    from = reader->at; /* [from, to) is the text between the quotes */
     reader->at = jobq__json_skip_string(reader, from - 1);
     to = reader->at - 1;
     for (size_t i = from; i < to; i++) {
@@ -113,8 +115,8 @@ static int parse_literal(jobq_reader *reader, jobq_token *token)
         {"null", JOBQ_NIL, false}, {"true", JOBQ_BOOL, true}, {"false", JOBQ_BOOL, false}};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(literals); i++) {
-        size_t len = strlen(literals[i].literal),
-               available = reader->n - reader->at < len ? reader->n - reader->at : len;
+        const size_t len = strlen(literals[i].literal);
+        const size_t available = reader->n - reader->at < len ? reader->n - reader->at : len;
 
         if (memcmp(reader->p + reader->at, literals[i].literal, available) != 0)
             continue;
@@ -131,8 +133,9 @@ static int parse_literal(jobq_reader *reader, jobq_token *token)
 static int parse_number(jobq_reader *reader, jobq_token *token)
 {
     bool is_integer, truncated;
-    size_t at = reader->at,
-           len = jobq__json_number_length(reader->p + at, reader->n - at, &is_integer, &truncated);
+    const size_t at = reader->at;
+    const size_t len =
+        jobq__json_number_length(reader->p + at, reader->n - at, &is_integer, &truncated);
 
     if (len == 0)
         return truncated ? jobq__json_truncated(reader, "incomplete number")
@@ -232,10 +235,17 @@ static void enter_container(jobq_reader *reader, jobq_token *token, int frame_ki
     jobq__reader_enter(reader, frame_kind, count, at);
 }
 
-/* Parses the object whose brace is at `at`. An object with exactly one key may be a tagged value,
- * so that key is read ahead. */
-static void parse_object(jobq_reader *reader, jobq_token *token, size_t at)
+static void parse_list(jobq_reader *reader, jobq_token *token)
 {
+    const size_t at = reader->at++; /* consumes the '[' */
+
+    enter_container(reader, token, JOBQ__FRAME_LIST, take_container_length(reader), at);
+}
+
+/* An object with exactly one key may be a tagged value, so that key is read ahead. */
+static void parse_object(jobq_reader *reader, jobq_token *token)
+{
+    const size_t at = reader->at++; /* consumes the '{' */
     const uint32_t count = take_container_length(reader);
     int tag = JOBQ__JSON_TAG_NONE;
 
@@ -258,15 +268,16 @@ static void parse_value(jobq_reader *reader, jobq_token *token)
 {
     const char c = peek(reader);
 
-    if (reader->code || reader->at == reader->n)
+    if (reader->code)
+        return;
+    if (reader->at == reader->n)
         jobq__json_truncated(reader, "a value is missing");
     else if (c == '{')
-        parse_object(reader, token, reader->at++);
+        parse_object(reader, token);
     else if (c == '[')
-        enter_container(reader, token, JOBQ__FRAME_LIST, take_container_length(reader),
-                        reader->at++);
+        parse_list(reader, token);
     else if (c == '"')
-        read_string(reader, &reader->scratch, token, "");
+        read_string(reader, &reader->scratch, token, /* unused message */ "");
     else if (c == '-' || jobq__is_digit(c))
         parse_number(reader, token);
     else

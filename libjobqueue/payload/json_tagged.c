@@ -79,9 +79,11 @@ static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
 {
     jobq__scanner in = {p, p + n, false};
-    int64_t year = scan_year(&in), month, day, hour, minute, second;
+    int64_t year, month, day, hour, minute, second;
     jobq_timestamp time = {0};
 
+    /* A mismatch sets in.failed, which is checked once at the end. */
+    year = scan_year(&in);
     jobq__scan_expect(&in, "-");
     month = jobq__scan_number(&in, 2, 2);
     jobq__scan_expect(&in, "-");
@@ -151,9 +153,20 @@ void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time)
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
+/* Counts the '=' characters at the end, up to two. */
+static size_t padding_length(const char *p, size_t n)
+{
+    size_t length = 0;
+
+    while (length < 2 && length < n && p[n - 1 - length] == '=')
+        length++;
+    return length;
+}
+
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
 {
-    size_t padding = n && p[n - 1] == '=' ? 1 + (n > 1 && p[n - 2] == '=') : 0, used = 0;
+    const size_t padding = padding_length(p, n);
+    size_t used = 0;
     uint32_t bits = 0;
 
     if (n % 4)
@@ -164,7 +177,8 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
         if (!digit)
             return false;
         bits = bits << 6 | (uint32_t)(digit - alphabet);
-        /* In a group of four digits, each one after the first completes a byte. */
+        /* In a group of four digits, each one after the first completes a byte, and leaves 4, 2 or
+         * 0 bits for the next. */
         if (i % 4)
             out[used++] = (char)(bits >> (6 - 2 * (i % 4)));
     }
@@ -185,7 +199,8 @@ void jobq__base64_add(jobq__buf *out, const void *p, size_t n)
         uint32_t bits = (uint32_t)in[i] << 16 | (have > 1 ? (uint32_t)in[i + 1] << 8 : 0) |
                         (have > 2 ? in[i + 2] : 0);
 
+        /* 1, 2 or 3 bytes need 2, 3 or 4 digits of 6 bits. The rest of the group is padding. */
         for (size_t k = 0; k < 4; k++)
-            out->p[out->n++] = k <= have ? alphabet[bits >> (18 - 6 * k) & 63] : '=';
+            out->p[out->n++] = k <= have ? alphabet[(bits >> (18 - 6 * k)) & 63] : '=';
     }
 }

@@ -43,27 +43,35 @@ static size_t require_digits(const char *p, size_t n, bool *truncated)
     return len;
 }
 
+static bool has_char_at(const char *p, size_t n, size_t i, char c)
+{
+    return i < n && p[i] == c;
+}
+
+/* Returns the length of the number at `p`, such as -12.5e+3, or 0 if there is no valid one. */
 size_t jobq__json_number_length(const char *p, size_t n, bool *is_integer, bool *truncated)
 {
-    size_t i = n > 0 && p[0] == '-', len;
+    size_t i = has_char_at(p, n, 0, '-') ? 1 : 0;
+    size_t len;
 
     *is_integer = true;
     *truncated = false;
     len = require_digits(p + i, n - i, truncated);
-    if (len == 0 || (len > 1 && p[i] == '0'))
+    if (len == 0 || (len > 1 && p[i] == '0')) /* JSON forbids leading zeros */
         return 0;
     i += len;
-    if (i < n && p[i] == '.') {
+    if (has_char_at(p, n, i, '.')) {
         *is_integer = false;
         len = require_digits(p + i + 1, n - i - 1, truncated);
         if (len == 0)
             return 0;
         i += len + 1;
     }
-    if (i < n && (p[i] == 'e' || p[i] == 'E')) {
+    if (has_char_at(p, n, i, 'e') || has_char_at(p, n, i, 'E')) {
         *is_integer = false;
         i++;
-        i += i < n && (p[i] == '+' || p[i] == '-');
+        if (has_char_at(p, n, i, '+') || has_char_at(p, n, i, '-'))
+            i++;
         len = require_digits(p + i, n - i, truncated);
         if (len == 0)
             return 0;
@@ -77,7 +85,7 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
     bool negative = p[0] == '-';
     uint64_t value = 0;
 
-    for (size_t i = negative; i < n; i++)
+    for (size_t i = negative ? 1 : 0; i < n; i++)
         if (__builtin_mul_overflow(value, 10u, &value) ||
             __builtin_add_overflow(value, (uint64_t)(p[i] - '0'), &value))
             return false;
@@ -127,15 +135,20 @@ size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZ
         snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\ufffd");
     else if (found)
         snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\%c", letters[found - special]);
-    else if (s[0] < 0x20 || s[0] == 0x7f || (s[0] == 0xc2 && s[1] < 0xa0)) /* C0, DEL and C1 */
-        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u%04x", s[length - 1]);
-    else if (s[0] == 0xe2 && s[1] == 0x80 && (s[2] | 1) == 0xa9) /* U+2028 and U+2029 */
-        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u20%02x", s[2] & 0x3fu);
+    else if (s[0] < 0x20 || s[0] == 0x7f) /* ASCII's control characters */
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u%04x", s[0]);
+    else if (s[0] == 0xc2 && s[1] < 0xa0) /* the control characters U+0080 to U+009F */
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u%04x", s[1]);
+    else if (length == 3 && memcmp(p, "\xe2\x80\xa8", 3) == 0)
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u2028");
+    else if (length == 3 && memcmp(p, "\xe2\x80\xa9", 3) == 0)
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u2029");
     else
         memcpy(out, p, length);
     return length ? length : 1;
 }
 
+/* Appends a quoted string. It is cut, but still closed, once `limit` bytes have been appended. */
 void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit)
 {
     const size_t start = out->n;
@@ -166,38 +179,50 @@ static long parse_unicode_escape(const char *p, size_t n)
     return value;
 }
 
+/* Encodes a code point as a lead byte and 0 to 3 following bytes, which hold 6 bits each. */
 static void add_utf8(jobq__buf *out, long c)
 {
     static const unsigned char leads[] = {0, 0xc0, 0xe0, 0xf0};
     int following = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
 
-    jobq__buf_addc(out, (char)(leads[following] | c >> 6 * following));
+    jobq__buf_addc(out, (char)(leads[following] | (c >> (6 * following))));
     while (following-- > 0)
-        jobq__buf_addc(out, (char)(0x80 | (c >> 6 * following & 0x3f)));
+        jobq__buf_addc(out, (char)(0x80 | ((c >> (6 * following)) & 0x3f)));
 }
 
+static bool is_high_surrogate(long unit)
+{
+    return unit >= 0xd800 && unit <= 0xdbff;
+}
+
+static bool is_low_surrogate(long unit)
+{
+    return unit >= 0xdc00 && unit <= 0xdfff;
+}
+
+/* Decodes the escape whose backslash is at `p`. Returns its length, or 0 if it is invalid. */
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)
 {
     static const char letters[] = "\"\\/bfnrt", decoded[] = "\"\\/\b\f\n\r\t";
     const char *found = n > 1 && p[1] ? strchr(letters, p[1]) : NULL;
-    long high, low;
+    long first, second;
 
     if (found) {
         jobq__buf_addc(out, decoded[found - letters]);
         return 2;
     }
-    /* A \uXXXX escape has 6 bytes. A character above U+FFFF takes two: a high surrogate (D800 to
-     * DBFF) and then a low one (DC00 to DFFF). */
-    high = parse_unicode_escape(p + 1, n - 1);
-    if (high < 0 || (high >= 0xdc00 && high <= 0xdfff))
+    /* A \uXXXX escape has 6 bytes. A character above U+FFFF takes two: a high surrogate and then a
+     * low one. */
+    first = parse_unicode_escape(p + 1, n - 1);
+    if (first < 0 || is_low_surrogate(first))
         return 0;
-    if (high < 0xd800 || high > 0xdfff) {
-        add_utf8(out, high);
+    if (!is_high_surrogate(first)) {
+        add_utf8(out, first);
         return 6;
     }
-    low = n >= 12 && p[6] == '\\' ? parse_unicode_escape(p + 7, n - 7) : -1;
-    if (low < 0xdc00 || low > 0xdfff)
+    second = n >= 12 && p[6] == '\\' ? parse_unicode_escape(p + 7, n - 7) : -1;
+    if (!is_low_surrogate(second))
         return 0;
-    add_utf8(out, 0x10000 + ((high - 0xd800) << 10 | (low - 0xdc00)));
+    add_utf8(out, 0x10000 + ((first - 0xd800) << 10 | (second - 0xdc00)));
     return 12;
 }

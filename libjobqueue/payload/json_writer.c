@@ -66,6 +66,7 @@ void jobq__json_close(jobq__json *j, char bracket)
         fputc('\n', j->out);
 }
 
+/* Closes the outermost object, unless it was never opened or a nested container is still open. */
 void jobq__json_end(jobq__json *j)
 {
     if (j->depth == 1)
@@ -134,13 +135,15 @@ void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
 {
     time_t seconds = (time_t)(at_ms / 1000);
     struct tm tm;
-    char string[48];
-    size_t n;
+    char date_time[40], text[48];
 
-    n = at_ms > 0 && gmtime_r(&seconds, &tm) ? strftime(string, 40, "%Y-%m-%dT%H:%M:%S", &tm) : 0;
-    if (n)
-        n += (size_t)snprintf(string + n, sizeof(string) - n, ".%03dZ", (int)(at_ms % 1000));
-    jobq__json_string_n(j, key, n ? string : NULL, n);
+    if (at_ms <= 0 || !gmtime_r(&seconds, &tm) ||
+        !strftime(date_time, sizeof(date_time), "%Y-%m-%dT%H:%M:%S", &tm)) {
+        jobq__json_null(j, key);
+        return;
+    }
+    snprintf(text, sizeof(text), "%s.%03dZ", date_time, (int)(at_ms % 1000));
+    jobq__json_string(j, key, text);
 }
 
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
@@ -148,6 +151,11 @@ void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
     if (begin_value(j, key))
         fwrite(p, 1, n, j->out);
 }
+
+/* ---- whole structs --------------------------------------------------------------------------- */
+
+/* A job, worker or similar struct is written by passing each of its members, as a jobq_field, to
+ * the callback jobq__json_field. The dashboard's server sets `hidden_fields` to withhold some. */
 
 /* Writes a field that holds encoded application data, whose format is in field->integer. Data that
  * cannot be decoded becomes null. The reason goes into a second member, named field->error_name. */

@@ -16,14 +16,20 @@
 #include "util/alloc.h"
 #include "util/rng.h"
 
-/* The low TAG_BITS of jobq__key.tag hold one of these types. The remaining bits hold a string's
- * length. */
+/* A jobq__key is {value, tag}. The low TAG_BITS of the tag hold one of the types below:
+ *
+ *     an integer    {its value, type}
+ *     a string      {its offset, length << TAG_BITS | type} */
 enum {
     TAG_INPUT = JOBQ__KEY_INPUT,     /* 0: a string in the input */
     TAG_DECODED = JOBQ__KEY_DECODED, /* 1: a string in the buffer of unescaped JSON keys */
     TAG_INT = 2,
-    TAG_UINT = 3,
-    TAG_BITS = 2
+    TAG_UINT = 3
+};
+enum {
+    TAG_BITS = 2,
+    TAG_INTEGER_BIT = 2, /* set in both integer types */
+    TAG_BASE_BIT = 1     /* selects a string's buffer */
 };
 
 enum { KEEP_BYTES = 64 * 1024 }; /* larger buffers are freed on reset */
@@ -60,9 +66,13 @@ static bool parse_integer_key(const char *p, size_t n, jobq_token *out)
 {
     bool is_integer, truncated;
 
-    return n > 0 && (p[0] == '-' || (p[0] >= '0' && p[0] <= '9')) &&
-           jobq__json_number_length(p, n, &is_integer, &truncated) == n && is_integer &&
-           !(p[0] == '-' && p[1] == '0') && jobq__json_integer(p, n, out);
+    if (n == 0 || (p[0] != '-' && (p[0] < '0' || p[0] > '9')))
+        return false; /* a shortcut for most keys */
+    if (jobq__json_number_length(p, n, &is_integer, &truncated) != n || !is_integer)
+        return false;
+    if (p[0] == '-' && p[1] == '0') /* "-0" is valid JSON, but not canonical */
+        return false;
+    return jobq__json_integer(p, n, out);
 }
 
 static jobq__key make_key(const jobq_token *token, int base, size_t offset)
@@ -80,12 +90,12 @@ static jobq__key make_key(const jobq_token *token, int base, size_t offset)
 
 static bool is_string(jobq__key key)
 {
-    return !(key.tag & TAG_INT); /* this bit is also set in TAG_UINT */
+    return !(key.tag & TAG_INTEGER_BIT);
 }
 
 static const char *key_string(const jobq__keys *keys, jobq__key key)
 {
-    return keys->bases[key.tag & TAG_DECODED] + key.value;
+    return keys->bases[key.tag & TAG_BASE_BIT] + key.value;
 }
 
 static bool same_key(const jobq__keys *keys, jobq__key a, jobq__key b)
@@ -226,19 +236,22 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
 {
     jobq__key key = make_key(token, base, offset);
     size_t n = keys->count - map->first;
-    uint32_t *slot = NULL;
 
     if (!reserve_key(keys))
         return JOBQ_ENOMEM;
     /* The hash table of a large map is kept at most half full. */
     if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->table_size && !grow_hash_table(keys, map))
         return JOBQ_ENOMEM;
-    if (map->table_size)
-        slot = find_slot(keys, map, key);
-    if (slot ? *slot != 0 : contains_linear(keys, map, key))
-        return 1;
-    if (slot)
+
+    if (map->table_size) {
+        uint32_t *slot = find_slot(keys, map, key);
+
+        if (*slot != 0)
+            return 1;
         *slot = (uint32_t)(n + 1);
+    } else if (contains_linear(keys, map, key)) {
+        return 1;
+    }
     keys->keys[keys->count++] = key;
     return 0;
 }

@@ -148,7 +148,8 @@ int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t val
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
     jobq__frame *frame;
 
-    /* An object that only wraps the payload (`outer_levels`) does not count towards the limit. */
+    /* In input such as {"name": ..., "payload": ...}, the object around the payload does not count
+     * towards the limit. The caller then sets outer_levels to 1. */
     if (reader->depth == JOBQ_MAX_DEPTH + reader->outer_levels)
         return jobq__reader_fail(reader, JOBQ_PROBLEM_TOO_DEEP, value_at,
                                  "more than 64 levels of nested lists and maps");
@@ -224,13 +225,18 @@ enum {
 static const struct {
     uint8_t op, width;
 } formats[32] = {
-    {OP_NIL, 0},    {OP_INVALID, 0}, {OP_BOOL, 0},   {OP_BOOL, 0},   {OP_BYTES, 1},
-    {OP_BYTES, 2},  {OP_BYTES, 4},   {OP_EXT, 1},    {OP_EXT, 2},    {OP_EXT, 4},
-    {OP_FLOAT, 4},  {OP_FLOAT, 8},   {OP_UINT, 1},   {OP_UINT, 2},   {OP_UINT, 4},
-    {OP_UINT, 8},   {OP_INT, 1},     {OP_INT, 2},    {OP_INT, 4},    {OP_INT, 8},
-    {OP_FIXEXT, 1}, {OP_FIXEXT, 2},  {OP_FIXEXT, 4}, {OP_FIXEXT, 8}, {OP_FIXEXT, 16},
-    {OP_STR, 1},    {OP_STR, 2},     {OP_STR, 4},    {OP_LIST, 2},   {OP_LIST, 4},
-    {OP_MAP, 2},    {OP_MAP, 4},
+    /* clang-format off */
+    /* 0xc0 */ {OP_NIL, 0}, {OP_INVALID, 0}, {OP_BOOL, 0}, {OP_BOOL, 0},
+    /* 0xc4 */ {OP_BYTES, 1}, {OP_BYTES, 2}, {OP_BYTES, 4},
+    /* 0xc7 */ {OP_EXT, 1}, {OP_EXT, 2}, {OP_EXT, 4},
+    /* 0xca */ {OP_FLOAT, 4}, {OP_FLOAT, 8},
+    /* 0xcc */ {OP_UINT, 1}, {OP_UINT, 2}, {OP_UINT, 4}, {OP_UINT, 8},
+    /* 0xd0 */ {OP_INT, 1}, {OP_INT, 2}, {OP_INT, 4}, {OP_INT, 8},
+    /* 0xd4 */ {OP_FIXEXT, 1}, {OP_FIXEXT, 2}, {OP_FIXEXT, 4}, {OP_FIXEXT, 8}, {OP_FIXEXT, 16},
+    /* 0xd9 */ {OP_STR, 1}, {OP_STR, 2}, {OP_STR, 4},
+    /* 0xdc */ {OP_LIST, 2}, {OP_LIST, 4},
+    /* 0xde */ {OP_MAP, 2}, {OP_MAP, 4},
+    /* clang-format on */
 };
 
 static uint64_t big_endian(const char *p, size_t width)
@@ -253,10 +259,11 @@ static void put_uint(jobq_token *token, uint64_t value)
     }
 }
 
-/* Extends the sign of a number of 1 to 8 bytes. */
+/* Extends the sign of a number of 1 to 8 bytes: 0xff becomes (0xff ^ 0x80) - 0x80, which is -1. The
+ * mask only keeps the shift defined for any other width. */
 static void put_int(jobq_token *token, uint64_t value, size_t width)
 {
-    uint64_t sign = UINT64_C(0x80) << (8 * (width - 1) & 63);
+    uint64_t sign = UINT64_C(0x80) << ((8 * (width - 1)) & 63);
 
     token->kind = JOBQ_INT;
     token->as.integer = (int64_t)((value ^ sign) - sign);

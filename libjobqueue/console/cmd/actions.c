@@ -17,12 +17,31 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 
-static const jobq__bulk_command cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
-                                          "Cancel, and run the undos and failure hooks of,"};
-static const jobq__bulk_command retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
-static const jobq__bulk_command forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting",
-                                          "Permanently delete"};
-static const jobq__bulk_command move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
+/* A `question` begins the confirmation prompt, as in "Permanently delete 3 jobs?". */
+static const jobq__bulk_command retry = {
+    .kind = JOBQ_ACTION_RETRY,
+    .done_label = "retried",
+    .progress_label = "retrying",
+    .question = "Run",
+};
+static const jobq__bulk_command forget = {
+    .kind = JOBQ_ACTION_DELETE,
+    .done_label = "forgotten",
+    .progress_label = "forgetting",
+    .question = "Permanently delete",
+};
+static const jobq__bulk_command move = {
+    .kind = JOBQ_ACTION_MOVE,
+    .done_label = "moved",
+    .progress_label = "moving",
+    .question = "Move",
+};
+static const jobq__bulk_command cancel = {
+    .kind = JOBQ_ACTION_CANCEL,
+    .done_label = "cancelled",
+    .progress_label = "cancelling",
+    .question = "Cancel, and run the undos and failure hooks of,",
+};
 
 /* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
  * user is told how to run those too. */
@@ -49,8 +68,10 @@ int jobq__cmd_retry(jobq__cli *cli)
         parsed->args.count = 0;
     }
     code = jobq__bulk_run(cli, &retry);
-    if (code != JOBQ__EXIT_USAGE && cli->queue && parsed->has_filter && !parsed->filter.state &&
-        jobq__cli_prints_text(cli))
+    if (code == JOBQ__EXIT_USAGE || !cli->queue) /* the store was not searched */
+        return code;
+
+    if (parsed->has_filter && !parsed->filter.state && jobq__cli_prints_text(cli))
         print_retrying_hint(cli);
     return code;
 }
@@ -72,6 +93,9 @@ static int load_application(jobq__cli *cli)
 int jobq__cmd_forget(jobq__cli *cli)
 {
     const jobq_filter *filter = &cli->parsed.filter;
+    const bool defaults_to_dead = !filter->state && !filter->reason;
+    const bool searches_payloads = filter->arg || filter->search;
+    const bool may_name_a_person = searches_payloads || filter->tag || filter->group;
     const int code = cli->parsed.source ? load_application(cli) : 0;
 
     if (code)
@@ -79,10 +103,9 @@ int jobq__cmd_forget(jobq__cli *cli)
 
     /* "forget --tag=user:7" looks as if it erased all jobs of a person, so say which jobs the
      * filter misses. */
-    if (!filter->state && !filter->reason &&
-        (filter->tag || filter->arg || filter->group || filter->search))
+    if (may_name_a_person && defaults_to_dead)
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
-    else if ((filter->arg || filter->search) && jobq__cli_prints_text(cli))
+    else if (searches_payloads && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return jobq__bulk_run(cli, &forget);
 }

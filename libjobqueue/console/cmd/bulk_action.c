@@ -70,22 +70,23 @@ static int count_matches(jobq__cli *cli, jobq_action *action, int64_t *count_out
 }
 
 /* Applies the action to the jobs that match the filter. On a terminal, they are counted first, for
- * the confirmation and the progress bar. */
+ * the confirmation and the progress bar. Actions on dead jobs need no confirmation. Without a
+ * terminal nobody can confirm, so a deletion needs --force, and other actions simply proceed. */
 static int apply_to_filter(jobq__cli *cli, const jobq__bulk_command *command, jobq_action *action)
 {
-    const bool skips_confirmation =
-        cli->parsed.force || action->dry_run || selects_only_dead(action, &cli->parsed.filter);
+    const bool needs_confirmation =
+        !cli->parsed.force && !action->dry_run && !selects_only_dead(action, &cli->parsed.filter);
     int64_t matches = 0;
     int code = 0;
 
-    if (!skips_confirmation && action->kind == JOBQ_ACTION_DELETE)
+    if (needs_confirmation && action->kind == JOBQ_ACTION_DELETE)
         code = jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs");
     if (code == 0 && cli->terminal.tty_err && !action->dry_run)
         code = count_matches(cli, action, &matches);
     if (code)
         return code;
 
-    if (!skips_confirmation && matches && isatty(STDIN_FILENO) == 1 &&
+    if (needs_confirmation && matches > 0 && isatty(STDIN_FILENO) == 1 &&
         !jobq__cli_confirm("%s %lld job%s?", command->question, (long long)matches,
                            jobq__plural(matches))) {
         jobq__cli_notice(cli, "nothing was %s", command->done_label);
@@ -131,18 +132,23 @@ static int apply_to_ids(jobq__cli *cli, const jobq__bulk_command *command, jobq_
     if (action->kind == JOBQ_ACTION_MOVE)
         return apply_with_progress(cli, action,
                                    jobq__cli_progress(cli, command->progress_label, 0));
+
     action->results = jobq__arena_alloc(&cli->arena, args->count * sizeof(int));
     if (!action->results)
         return jobq__cli_out_of_memory(cli);
     if (jobq_queue_apply(cli->queue, &cli->parsed.filter, action) < 0)
         return jobq__cli_fail(cli);
+
+    /* With ids, the library counts only the affected jobs. */
     for (size_t i = 0; i < args->count; i++) {
-        if (action->results[i] != JOBQ_ENOTFOUND)
-            action->skipped += action->results[i] < 0;
-        else if (jobq_id_is_flow(args->items[i], strlen(args->items[i])))
+        const int result = action->results[i];
+
+        if (result == JOBQ_ENOTFOUND && jobq_id_is_flow(args->items[i], strlen(args->items[i])))
             unknown->flows++;
-        else
+        else if (result == JOBQ_ENOTFOUND)
             unknown->jobs++;
+        else if (result < 0)
+            action->skipped++;
         print_id_error(cli, action, i);
     }
     return 0;
@@ -151,7 +157,8 @@ static int apply_to_ids(jobq__cli *cli, const jobq__bulk_command *command, jobq_
 static int apply_to_selection(jobq__cli *cli, const jobq__bulk_command *command,
                               jobq_action *action, unknown_ids *unknown)
 {
-    if (cli->parsed.assignments.count > 0) { /* "retry --set", which takes exactly one job */
+    /* "retry ID --set to=7" either edits and retries that one job, or fails without totals. */
+    if (cli->parsed.assignments.count > 0) {
         action->affected = 1;
         return jobq__cmd_retry_edited(cli);
     }
@@ -159,8 +166,13 @@ static int apply_to_selection(jobq__cli *cli, const jobq__bulk_command *command,
                                   : apply_to_filter(cli, command, action);
 }
 
-/* Prints a line such as "3 retried, 1 skipped, 1 unknown". If the action has `results`, the reasons
- * for skipping have already been printed for each id. */
+/* An action with a result for each id has no common reason. print_id_error explains each id. */
+static bool has_skip_reason(const jobq_action *action)
+{
+    return action->skipped && !action->results;
+}
+
+/* Prints a line such as "3 retried, 1 skipped, 1 unknown". */
 static void print_totals(jobq__cli *cli, const jobq__bulk_command *command,
                          const jobq_action *action, unknown_ids unknown)
 {
@@ -169,7 +181,7 @@ static void print_totals(jobq__cli *cli, const jobq__bulk_command *command,
     printf("%lld %s%s", (long long)action->affected, tense, command->done_label);
     if (action->skipped)
         printf(", %lld %sskipped", (long long)action->skipped, tense);
-    if (action->skipped && !action->results)
+    if (has_skip_reason(action))
         printf(": %s", jobq__cli_sanitize(cli, action->skip_reason));
     if (unknown.flows)
         printf(", %lld flow%s without dead jobs", (long long)unknown.flows,
@@ -184,7 +196,7 @@ static void write_json_totals(jobq__cli *cli, const jobq__bulk_command *command,
 {
     jobq__json_int(cli->json, command->done_label, action->affected);
     jobq__json_int(cli->json, "skipped", action->skipped);
-    if (action->skipped && !action->results)
+    if (has_skip_reason(action))
         jobq__json_string(cli->json, "skip_reason", action->skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action->dry_run);
@@ -219,10 +231,12 @@ static bool may_match_nothing(const jobq__cli *cli, const jobq_action *action)
 int jobq__bulk_run(jobq__cli *cli, const jobq__bulk_command *command)
 {
     const jobq__cli_args *parsed = &cli->parsed;
+    /* The library rejects an empty filter without `all`, and --older-than=0 looks empty to it. */
+    const bool allows_empty_filter = parsed->all || parsed->has_filter;
     jobq_action action = {.kind = command->kind,
                           .step = parsed->step,
                           .to = parsed->to,
-                          .all = parsed->all || parsed->has_filter,
+                          .all = allows_empty_filter,
                           .dry_run = parsed->dry_run,
                           .fresh = parsed->fresh,
                           .without_undo = parsed->without_undo,

@@ -209,6 +209,8 @@ static void print_status(jobq__cli *cli, const jobq_flow_status *flow)
     printf("%-10s %" PRId64 " (%" PRId64 " pending, %" PRId64 " done, %" PRId64 " failed, %" PRId64
            " skipped)\n",
            "members", flow->total, flow->pending, flow->done, flow->failed, flow->skipped);
+    /* These have failed for good. Unlike `failed`, the number includes the flow's callback jobs,
+     * and leaves out cancelled and deleted members. */
     if (flow->dead > 0)
         printf("%-10s %" PRId64 "\n", "dead jobs", flow->dead);
     if (flow->failed_job_id[0])

@@ -32,6 +32,7 @@ enum { SCOPE_COUNT = JOBQ_ARRAY_LENGTH(scopes) };
 static void write_library_options_json(jobq__cli *cli)
 {
     jobq_option_info option;
+
     jobq__json_open(cli->json, "options", '[');
     for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
         jobq__json_open(cli->json, NULL, '{');
@@ -69,10 +70,11 @@ static void print_library_options(jobq__cli *cli)
         printf("%s%s%s (%s)\n", jobq__terminal_style(color, JOBQ__STYLE_BOLD), option.name,
                jobq__terminal_style(color, JOBQ__STYLE_OFF), format_scopes(cli, option.scopes));
         printf("    %s\n", option.description);
-        printf("    %s; default %s%s%s\n", option.type,
-               option.default_value ? option.default_value : "none",
-               strcmp(option.range, option.type) ? "; " : "",
-               strcmp(option.range, option.type) ? option.range : "");
+        printf("    %s; default %s", option.type,
+               option.default_value ? option.default_value : "none");
+        if (strcmp(option.range, option.type) != 0) /* some ranges only repeat the type */
+            printf("; %s", option.range);
+        putchar('\n');
     }
     puts("\nSet connection options in the DSN (?read_timeout=5), worker and push options on the "
          "command line (--max-time=60), and handler options when registering the handler.");

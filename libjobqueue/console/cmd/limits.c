@@ -62,7 +62,7 @@ static int change_limit(jobq__cli *cli)
         return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
                                     "to drop one option, set the limit again without it");
     if (cli->parsed.remove)
-        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY; /* do not create a missing SQLite file */
     code = jobq__cli_open(cli);
     if (code)
         return code;
@@ -96,15 +96,13 @@ static const char *format_ordered(const jobq_limit *limit)
     return limit->ordered ? "yes" : "no";
 }
 
-/* Prints the limits as a table or as JSON. `pauses` is used only for the JSON. */
-static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_limits *pauses)
+static void print_table(jobq__cli *cli, const jobq_limits *limits)
 {
     const jobq_limit *limit;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
                       "ORDERED", "SET BY", (char *)NULL);
-    jobq__json_open(cli->json, "limits", '[');
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         const char *jobs = jobq__selector_label(
             cli, (jobq_selector){limit->group, limit->name, limit->tag, limit->arg});
@@ -120,15 +118,25 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
         jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
         jobq__table_add(&t, format_ordered(limit));
         jobq__table_add(&t, jobq__attribution_label(cli, limit->attribution));
+    }
+    jobq__table_end(&t);
+}
+
+static void write_json(jobq__cli *cli, const jobq_limits *limits, const jobq_limits *pauses)
+{
+    const jobq_limit *limit;
+
+    jobq__json_open(cli->json, "limits", '[');
+    for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         jobq__json_open(cli->json, NULL, '{');
         jobq_limit_fields(limit, JOBQ__JSON_FIELDS(cli->json));
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
     jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
-    jobq__table_end(&t);
 }
 
+/* Also lists the pauses of selected jobs, for which the library uses the same type. */
 static int list_limits(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
@@ -142,11 +150,13 @@ static int list_limits(jobq__cli *cli)
     if (jobq_queue_limits(cli->queue, queue, n, &limits) < 0 ||
         jobq_queue_pauses(cli->queue, queue, n, &pauses) < 0)
         code = jobq__cli_fail(cli);
-    else if (cli->parsed.json || jobq_limits_count(limits) > 0)
-        print_limits(cli, limits, pauses);
+    else if (cli->parsed.json)
+        write_json(cli, limits, pauses);
+    else if (jobq_limits_count(limits) > 0)
+        print_table(cli, limits);
     else
         jobq__cli_notice(cli, "no limits");
-    jobq__print_pauses(cli, pauses);
+    jobq__print_pauses(cli, pauses); /* prints nothing with --json */
     jobq_limits_free(pauses);
     jobq_limits_free(limits);
     return code;
@@ -156,9 +166,10 @@ int jobq__cmd_limit(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const bool has_settings = cli->conf->set_count > 0 || parsed->note || parsed->remove;
-    const bool selects_jobs = parsed->args.count > 1 || jobq__selector_label(cli, parsed->selector);
+    const bool has_selector = jobq__selector_label(cli, parsed->selector) != NULL;
+    const bool has_group_argument = parsed->args.count > 1;
 
-    if (!has_settings && !selects_jobs) {
+    if (!has_settings && !has_selector && !has_group_argument) {
         cli->if_missing = JOBQ__IF_MISSING_EMPTY;
         return list_limits(cli);
     }

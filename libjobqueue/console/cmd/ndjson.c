@@ -124,16 +124,21 @@ static int read_guard(line_parser *parser, const jobq_token *value)
 static int read_option(line_parser *parser, const char *name, const jobq_token *value)
 {
     jobq_conf *conf = jobq_message_options(parser->message);
-    const char *expected;
+    const char *expected; /* an output of the setters that is not needed here */
     jobq_token element;
     int rc;
 
     if (value->kind == JOBQ_STR) /* as on the command line, any option can be given as text */
         return jobq_conf_set(conf, name, value->as.text.p, value->as.text.n);
     rc = jobq_conf_set_value(conf, name, value, /* numeric_strings */ false, &expected);
-    for (size_t i = 0; rc == 0 && value->kind == JOBQ_LIST && i < value->as.count; i++)
-        if ((rc = jobq_reader_next(&parser->reader, &element)) > 0)
+    if (value->kind != JOBQ_LIST)
+        return rc;
+
+    for (size_t i = 0; rc == 0 && i < value->as.count; i++) {
+        rc = jobq_reader_next(&parser->reader, &element);
+        if (rc > 0)
             rc = jobq_conf_add_value(conf, name, &element, &expected);
+    }
     return rc;
 }
 
@@ -171,21 +176,29 @@ static int read_member(line_parser *parser, const char *name, const jobq_token *
 
 static int read_object(line_parser *parser)
 {
-    jobq_token key, value;
+    jobq_token object, key, value;
     char name[64];
-    int rc = jobq_reader_next(&parser->reader, &value);
+    int rc = jobq_reader_next(&parser->reader, &object);
 
-    if (rc > 0 && value.kind != JOBQ_MAP)
+    if (rc <= 0)
+        return rc;
+    if (object.kind != JOBQ_MAP)
         return malformed("expected '{'");
-    while (rc >= 0 && (rc = read_entry(parser, &key, &value)) > 0) {
+
+    while ((rc = read_entry(parser, &key, &value)) > 0) {
         if (key.kind != JOBQ_STR)
             return malformed("expected a quoted key");
         jobq__str_one_line(name, sizeof(name), key.as.text.p, key.as.text.n);
         rc = read_member(parser, name, &value);
+        if (rc < 0)
+            return rc;
     }
-    if (rc < 0)
-        return rc;
+    return rc;
+}
 
+/* The members can come in any order, so those that depend on each other are handled last. */
+static int finish_message(line_parser *parser)
+{
     if (!parser->has_name)
         return malformed("\"name\" is missing");
     if (!parser->raw)
@@ -197,13 +210,16 @@ static int read_object(line_parser *parser)
 
 int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *message)
 {
-    line_parser parser = {.message = message};
+    line_parser parser = {.message = message, .format = JOBQ_FORMAT_MSGPACK};
     int rc = defaults ? jobq_conf_merge(jobq_message_options(message), defaults) : 0;
 
     jobq__reader_init(&parser.reader);
     jobq_reader_open(&parser.reader, JOBQ_FORMAT_JSON, p, n);
     parser.reader.outer_levels = 1; /* the job object does not count towards the payload's depth */
-    rc = rc < 0 ? rc : read_object(&parser);
+    if (rc >= 0)
+        rc = read_object(&parser);
+    if (rc >= 0)
+        rc = finish_message(&parser);
     jobq__reader_fini(&parser.reader);
     jobq__free(parser.raw);
     return rc;

@@ -21,40 +21,43 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 
-/* Opens the store and warns about queue names that look like typing errors. */
-static int open_for_queues(jobq__cli *cli, const jobq__arg_list *queues)
+static bool has_selector(jobq__cli *cli)
 {
-    const int code = jobq__cli_open(cli);
+    return jobq__selector_label(cli, cli->parsed.selector) != NULL;
+}
 
-    if (code == 0 && !cli->parsed.all && !cli->store_missing)
+/* Opens the store and lists the queues in the arguments. Warns about likely typing errors. */
+static int open_named_queues(jobq__cli *cli, jobq__arg_list *queues)
+{
+    int code;
+
+    if (cli->parsed.args.count == 0)
+        return jobq__cli_usage(cli, "%s needs QUEUE... or --all, or else --worker",
+                               cli->command->name);
+    code = jobq__cli_split_arguments(cli, queues);
+    if (code == 0)
+        code = jobq__cli_open(cli);
+    if (code == 0 && !cli->store_missing)
         jobq__cli_warn_unknown_queues(cli, queues->items, queues->count);
     return code;
 }
 
-/* With --all, `queues` receives a single NULL entry. */
-static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
+/* Opens the store and lists what --all stands for. The global pause cannot have a selector, so a
+ * selector is applied to each queue instead. */
+static int open_all_queues(jobq__cli *cli, jobq__arg_list *queues)
 {
-    const jobq__cli_args *parsed = &cli->parsed;
+    int code;
 
-    if (parsed->all && parsed->args.count)
+    if (cli->parsed.args.count > 0)
         return jobq__cli_usage(cli, "%s takes either queues or --all, not both",
                                cli->command->name);
-    if (!parsed->all && !parsed->args.count)
-        return jobq__cli_usage(cli, "%s needs QUEUE... or --all, or else --worker",
-                               cli->command->name);
-    if (parsed->all)
-        return jobq__arg_list_add(cli, queues, NULL);
-    return jobq__cli_split_arguments(cli, queues);
-}
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
 
-/* If --all is combined with a selector, replaces `queues` with all queues that the store has now.
- * The global pause cannot be used then, because it cannot have a selector. */
-static int expand_all(jobq__cli *cli, jobq__arg_list *queues)
-{
-    if (!cli->parsed.all || !jobq__selector_label(cli, cli->parsed.selector))
-        return 0;
-    *queues = (jobq__arg_list){0};
-    return jobq__cli_list_queues(cli, queues);
+    if (has_selector(cli))
+        return jobq__cli_list_queues(cli, queues);
+    return jobq__arg_list_add(cli, queues, /* the global pause */ NULL);
 }
 
 /* Names what is paused or resumed, such as "mail", "mail tag vip" or "all queues". `subject` is a
@@ -105,7 +108,7 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause, jobq__arg
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_text(cli))
         print_pause(cli, queue, pause);
-    if (pause && !cli->parsed.all)
+    if (pause && !cli->parsed.all) /* with --all, report_changes warns once for all queues */
         jobq__selector_warn_unmatched(cli, &queue, 1);
     if (jobq__arg_list_add(cli, changed, queue) != 0)
         return JOBQ__EXIT_FAILED;
@@ -133,8 +136,9 @@ static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pau
     if (pause && cli->parsed.all)
         jobq__selector_warn_unmatched(cli, queues->items, queues->count);
     jobq__json_open(cli->json, "queues", '[');
-    for (size_t i = 0; i < queues->count && queues->items[i]; i++)
-        jobq__json_string(cli->json, NULL, queues->items[i]);
+    for (size_t i = 0; i < queues->count; i++)
+        if (queues->items[i]) /* the global pause has no name */
+            jobq__json_string(cli->json, NULL, queues->items[i]);
     jobq__json_close(cli->json, ']');
     jobq__json_bool(cli->json, "all", cli->parsed.all);
     write_pause_json(cli, pause);
@@ -144,12 +148,8 @@ static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pau
 static int change_pauses(jobq__cli *cli, bool pause)
 {
     jobq__arg_list queues = {0}, changed = {0};
-    int code = parse_queues(cli, &queues);
+    int code = cli->parsed.all ? open_all_queues(cli, &queues) : open_named_queues(cli, &queues);
 
-    if (code == 0)
-        code = open_for_queues(cli, &queues);
-    if (code == 0)
-        code = expand_all(cli, &queues);
     if (code)
         return code;
 
@@ -157,7 +157,8 @@ static int change_pauses(jobq__cli *cli, bool pause)
     for (size_t i = 0; i < queues.count && code != JOBQ__EXIT_USAGE; i++) {
         const int result = change_pause(cli, queues.items[i], pause, &changed);
 
-        code = result ? result : code;
+        if (result)
+            code = result;
     }
     return code ? code : report_changes(cli, &changed, pause);
 }
@@ -167,7 +168,7 @@ static int change_worker_pause(jobq__cli *cli, bool pause)
     const jobq__cli_args *parsed = &cli->parsed;
     int code, rc;
 
-    if (parsed->all || parsed->args.count || jobq__selector_label(cli, parsed->selector))
+    if (parsed->all || parsed->args.count || has_selector(cli))
         return jobq__cli_usage(cli,
                                "--worker applies to all of a worker's jobs, so it takes no queue, "
                                "--all, --name, --tag, --arg or --group");

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The push command for a single job. push_stdin.c handles bulk input.
+ * The push command. Its forms are:
+ *
+ *     push NAME [JSON]      one job
+ *     push NAME --raw       one job, whose encoded payload (its "body") is on standard input
+ *     push -, push --raw    one job per line of standard input, which push_stdin.c handles
  *
  * A message is a job that has yet to be pushed. Writes to cli->json have no effect without --json.
  */
@@ -26,20 +30,20 @@ int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *na
 
         rc = jobq_message_add_context(message, pair, strcspn(pair, "="), value, strlen(value));
     }
-    return rc == 0 && json
-               ? jobq_payload_from_json(jobq_message_payload(message), json, strlen(json))
-               : rc;
+    if (rc != 0 || !json)
+        return rc;
+    return jobq_payload_from_json(jobq_message_payload(message), json, strlen(json));
 }
 
 /* Reads an encoded body from standard input, as written by "show --raw". */
 static int read_body(jobq_message *message)
 {
-    enum { READ_SIZE = 65536 };
-    const size_t max_size = ((size_t)64 << 20) + 1; /* the library rejects oversized bodies */
+    enum { READ_SIZE = 65536, MAX_BODY_BYTES = 64 << 20 };
     jobq__buf body = {0};
     int rc, format;
 
-    while (body.n < max_size && jobq__buf_reserve(&body, READ_SIZE)) {
+    /* Reading stops once the body is too large. The library then rejects it. */
+    while (body.n <= MAX_BODY_BYTES && jobq__buf_reserve(&body, READ_SIZE)) {
         size_t n = fread(body.p + body.n, 1, READ_SIZE, stdin);
 
         body.n += n;

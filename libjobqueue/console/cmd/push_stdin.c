@@ -22,14 +22,21 @@ enum { READ_SIZE = 65536 };
 
 typedef struct {
     jobq__cli *cli;
-    jobq_bulk *chunk;
-    int64_t first_line, last_line; /* of the chunk; first_line is 0 if it is empty */
-    int64_t line_number, pushed, replaced, duplicates, rejected;
-    int exit_code; /* set by a fatal error */
-    jobq__progress progress;
-    jobq__buf partial_line;
-    bool overlong; /* the current line exceeds LINE_MAX_BYTES, and is being skipped */
+
+    /* Reading */
     char input[READ_SIZE];
+    jobq__buf partial_line; /* what has been read of the current line */
+    bool overlong;          /* the current line exceeds LINE_MAX_BYTES, and is being skipped */
+    int64_t line_number;
+
+    /* The jobs that are parsed but not yet sent, and the numbers of their lines */
+    jobq_bulk *chunk;
+    int64_t first_line, last_line; /* first_line is 0 if the chunk is empty */
+
+    /* Results */
+    int64_t pushed, replaced, duplicates, rejected;
+    int exit_code; /* set by an error that ends the command */
+    jobq__progress progress;
 } bulk_push;
 
 /* ---- reporting ------------------------------------------------------------------------------- */
@@ -78,20 +85,30 @@ static void fail_chunk(bulk_push *bulk)
                     (long long)bulk->last_line, jobq_error_message(jobq_error_last()));
 }
 
-static void send_chunk(bulk_push *bulk)
+static bool has_unsent_jobs(const bulk_push *bulk)
 {
-    const int rc = jobq_bulk_send(bulk->chunk, bulk->cli->queue);
+    return bulk->first_line != 0;
+}
+
+static void report_results(bulk_push *bulk)
+{
     const jobq_message *m;
     int64_t line;
 
-    if (rc < 0)
-        fail_chunk(bulk);
-    while (rc >= 0 && (m = jobq_bulk_result(bulk->chunk, &line))) {
+    while ((m = jobq_bulk_result(bulk->chunk, &line)) != NULL) {
         if (jobq_message_result(m) < 0)
             report_rejected(bulk, line, jobq_message_error(m));
         else
             report_accepted(bulk, line, m);
     }
+}
+
+static void send_chunk(bulk_push *bulk)
+{
+    if (jobq_bulk_send(bulk->chunk, bulk->cli->queue) < 0)
+        fail_chunk(bulk);
+    else
+        report_results(bulk);
     bulk->first_line = 0;
     fflush(stdout);
     jobq__progress_show(&bulk->progress, bulk->pushed);
@@ -119,6 +136,11 @@ static void add_message(bulk_push *bulk, const char *p, size_t n)
         send_chunk(bulk);
 }
 
+static bool is_blank(jobq__buf *line)
+{
+    return strspn(jobq__buf_text(line), " \t\r") >= line->n;
+}
+
 /* Processes the line that has been collected in partial_line, unless it is blank, and empties the
  * buffer. A buffer that a long line has enlarged is freed. */
 static void end_line(bulk_push *bulk)
@@ -128,7 +150,7 @@ static void end_line(bulk_push *bulk)
         bulk->rejected++;
         jobq__cli_error(bulk->cli, "line %lld: %s", (long long)bulk->line_number,
                         bulk->overlong ? "longer than 512 MiB" : "out of memory");
-    } else if (strspn(jobq__buf_text(&bulk->partial_line), " \t\r") < bulk->partial_line.n) {
+    } else if (!is_blank(&bulk->partial_line)) {
         add_message(bulk, bulk->partial_line.p, bulk->partial_line.n);
     }
     if (bulk->partial_line.cap > READ_SIZE)
@@ -161,7 +183,7 @@ static void push_all_lines(bulk_push *bulk)
 
     while (bulk->exit_code == 0) {
         /* Send the collected jobs first if the read would block. */
-        if (bulk->first_line && jobq__fd_wait(STDIN_FILENO, 0) == 0)
+        if (has_unsent_jobs(bulk) && jobq__fd_wait(STDIN_FILENO, /* timeout */ 0) == 0)
             send_chunk(bulk);
         n = read(STDIN_FILENO, bulk->input, sizeof(bulk->input));
         if (n < 0 && errno == EINTR)
@@ -176,7 +198,7 @@ static void push_all_lines(bulk_push *bulk)
     }
     if (bulk->exit_code == 0 && (bulk->partial_line.n || bulk->overlong))
         end_line(bulk); /* the last line had no newline */
-    if (bulk->exit_code == 0 && bulk->first_line)
+    if (bulk->exit_code == 0 && has_unsent_jobs(bulk))
         send_chunk(bulk);
 }
 

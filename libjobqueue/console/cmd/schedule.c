@@ -13,7 +13,6 @@
  * without --json.
  */
 #include <jobqueue/schedule.h>
-#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "config/settings.h"
@@ -27,8 +26,12 @@ enum { DEFAULT_RUNS = 5 };
 
 /* ---- one schedule ---------------------------------------------------------------------------- */
 
-static int print_outcome(jobq__cli *cli, const char *name, const char *outcome)
+/* Prints a line such as "nightly: paused", or the library's error if its result `rc` is one. */
+static int report(jobq__cli *cli, const char *name, int rc, const char *outcome)
 {
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+
     jobq__json_string(cli->json, "name", name);
     jobq__json_string(cli->json, "result", outcome);
     if (jobq__cli_prints_text(cli))
@@ -49,8 +52,9 @@ static int store_schedule(jobq__cli *cli, const char *name)
         return jobq__cli_out_of_memory(cli);
     rc = jobq__cli_fill_message(cli, message, args->items[1],
                                 args->count > 2 ? args->items[2] : NULL);
-    rc = rc ? rc : jobq_queue_schedule(cli->queue, name, strlen(name), message, cli->conf);
-    code = rc < 0 ? jobq__cli_fail(cli) : print_outcome(cli, name, outcomes[rc]);
+    if (rc == 0)
+        rc = jobq_queue_schedule(cli->queue, name, strlen(name), message, cli->conf);
+    code = rc < 0 ? jobq__cli_fail(cli) : report(cli, name, rc, outcomes[rc]);
     jobq_message_free(message);
     return code;
 }
@@ -95,19 +99,14 @@ static int print_runs(jobq__cli *cli, const char *name)
 /* Applies --pause, --resume, --remove or --run. Without any of them, prints the next runs. */
 static int control_schedule(jobq__cli *cli, const char *name)
 {
-    const struct {
-        bool is_requested;
-        int (*call)(jobq_queue *queue, const char *name, size_t n);
-        const char *outcome;
-    } actions[] = {{cli->parsed.pause_schedule, jobq_queue_pause_schedule, "paused"},
-                   {cli->parsed.resume_schedule, jobq_queue_resume_schedule, "resumed"},
-                   {cli->parsed.remove, jobq_queue_remove_schedule, "removed"}};
+    const size_t n = strlen(name);
 
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(actions); i++)
-        if (actions[i].is_requested)
-            return actions[i].call(cli->queue, name, strlen(name)) < 0
-                       ? jobq__cli_fail(cli)
-                       : print_outcome(cli, name, actions[i].outcome);
+    if (cli->parsed.pause_schedule)
+        return report(cli, name, jobq_queue_pause_schedule(cli->queue, name, n), "paused");
+    if (cli->parsed.resume_schedule)
+        return report(cli, name, jobq_queue_resume_schedule(cli->queue, name, n), "resumed");
+    if (cli->parsed.remove)
+        return report(cli, name, jobq_queue_remove_schedule(cli->queue, name, n), "removed");
     return cli->parsed.run_schedule ? run_now(cli, name) : print_runs(cli, name);
 }
 
@@ -131,6 +130,7 @@ static const char *format_status(jobq__cli *cli, const jobq_schedule_info *sched
     return schedule->held ? jobq__cli_format(cli, "held: %s", schedule->held) : "active";
 }
 
+/* Builds both a table and JSON. --json decides which of them is printed. */
 static void print_schedules(jobq__cli *cli, const jobq_schedules *schedules)
 {
     const jobq_schedule_info *schedule;
@@ -197,9 +197,10 @@ int jobq__cmd_schedule(jobq__cli *cli)
     const bool has_options = cli->conf->set_count > 0 || parsed->contexts.count > 0;
     const int control_count =
         parsed->pause_schedule + parsed->resume_schedule + parsed->run_schedule + parsed->remove;
+    const int action_count = control_count + has_job + (parsed->next_runs > 0);
     int code;
 
-    if (control_count + has_job + (parsed->next_runs > 0) > 1)
+    if (action_count > 1)
         return jobq__cli_usage(
             cli, "schedule accepts only one of JOB, --pause, --resume, --run, --remove and --next");
     if (control_count > 0 && !has_name)

@@ -18,19 +18,25 @@
 #include "server/snapshot.h"
 #include "util/str.h"
 
+/* Everything that is shown about one queue. */
 typedef struct {
-    const char *queue, *status;
-    int64_t values[JOBQ_STATS];
-    int64_t paused_until_ms; /* 0 if it is not paused, or paused indefinitely */
-    jobq_metrics *metrics;   /* one entry per minute with activity; only with --minutes */
-    size_t minute_count;
-    jobq_name_metrics *names; /* only with --minutes */
-    size_t name_count;
+    const char *queue;
+    int64_t values[JOBQ_STATS]; /* indexed by JOBQ_STAT_* */
+    const char *status;         /* such as "active" or "no worker" */
+
+    /* The library describes a pause with the same type as a limit. */
+    const jobq_limit *queue_pause; /* the queue's own pause, or else that of all queues, or NULL */
+    int64_t paused_until_ms;       /* 0 if it is not paused, or paused indefinitely */
     jobq_limits *partial_pauses;   /* of the jobs with some name, tag, argument or group */
-    const jobq_limit *queue_pause; /* the queue's own pause, or else the global one, or NULL */
+
+    /* Only with --minutes */
+    jobq_metrics *metrics; /* one entry per minute with activity */
+    size_t minute_count;
+    jobq_name_metrics *names; /* one entry per job name */
+    size_t name_count;
 } stats_row;
 
-/* The counts, in the order of print_table's titles. Reserved jobs are shown as RUNNING. */
+/* The counts, in the order of the titles in print_counts. Reserved jobs are shown as RUNNING. */
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                     JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_CANCELLED,
                                     JOBQ_STAT_BACKLOG,  JOBQ_STAT_RETRYING};
@@ -89,7 +95,7 @@ static const char *format_status(jobq__cli *cli, const stats_row *row)
     return jobq__cli_format(cli, "paused until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
-static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
+static void print_counts(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     bool shows_capacity = false;
     jobq__table t;
@@ -175,6 +181,7 @@ static void print_name_metrics(jobq__cli *cli, const stats_row *row)
     jobq__table_begin(&t, cli, "NAME", ">DONE", ">FAILED", ">MEAN TIME", ">MEAN CPU",
                       ">PEAK MEMORY", (char *)NULL);
     for (const jobq_name_metrics *m = row->names; m < row->names + row->name_count; m++) {
+        /* The CPU time is known for only `measured` of the runs. */
         const int64_t cpu_ms = m->measured ? m->usage.cpu_us / m->measured / 1000 : -1;
 
         jobq__table_add(&t, m->name ? jobq__cli_sanitize(cli, jobq_display_name(m->name)) : "...");
@@ -221,15 +228,20 @@ static int print_failing(jobq__cli *cli)
     const jobq__arg_list *queues = &cli->parsed.args;
     failing_table out = {.cli = cli};
     int64_t span_ms = 0;
+    int rc = 0;
 
-    /* Without arguments, one call with NULL covers all queues. */
-    for (size_t i = 0; i == 0 || i < queues->count; i++)
-        if (jobq_queue_failing(cli->queue, queues->count ? queues->items[i] : NULL, MAX_NAMES,
-                               add_failing, &out, &span_ms) < 0)
-            return jobq__cli_fail(cli);
+    if (queues->count == 0)
+        rc = jobq_queue_failing(cli->queue, /* all queues */ NULL, MAX_NAMES, add_failing, &out,
+                                &span_ms);
+    for (size_t i = 0; i < queues->count && rc >= 0; i++)
+        rc = jobq_queue_failing(cli->queue, queues->items[i], MAX_NAMES, add_failing, &out,
+                                &span_ms);
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+
     if (out.count > 0) {
         printf("\nfailing in the last %lld minutes:\n", (long long)(span_ms / 60000));
-        jobq__table_end(&out.table);
+        jobq__table_end(&out.table); /* prints the rows that add_failing has collected */
     }
     return 0;
 }
@@ -253,22 +265,23 @@ static void print_pauses(jobq__cli *cli, const stats_row *rows, size_t n)
 
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    if (n)
-        print_table(cli, rows, n);
+    if (n == 0) {
+        jobq__cli_notice(cli, "the store has no queues yet");
+        return;
+    }
+    print_counts(cli, rows, n);
     print_pauses(cli, rows, n);
-    if (n && cli->parsed.minutes)
+    if (cli->parsed.minutes)
         print_metrics(cli, rows, n);
     for (size_t i = 0; i < n; i++)
         if (rows[i].name_count > 0)
             print_name_metrics(cli, &rows[i]);
-    if (n == 0)
-        jobq__cli_notice(cli, "the store has no queues yet");
 }
 
 /* Fetches all rows before anything is printed, so that a failure cannot leave partial output. */
 static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
-    stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
+    stats_row *rows = jobq__arena_alloc(&cli->arena, queues->count * sizeof(*rows));
     jobq_workers *workers = NULL;
     jobq_limits *paused_queues = NULL;
     int code = 0;

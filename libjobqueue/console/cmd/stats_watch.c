@@ -85,20 +85,21 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
 
     jobq__table_begin(&table, view->cli, " ", "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING",
                       ">DEAD", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
-    for (size_t i = first; ok && i < view->count && i < first + rows; i++) {
-        ok =
-            jobq_queue_stats(view->cli->queue, view->names[i], strlen(view->names[i]), values) >= 0;
+    for (size_t i = first; i < view->count && i < first + rows; i++) {
+        const char *name = view->names[i];
+
+        ok = jobq_queue_stats(view->cli->queue, name, strlen(name), values) >= 0;
         if (!ok)
             break;
 
         jobq__table_add(&table, i == view->selected ? ">" : " ");
-        jobq__table_add(&table, jobq__cli_sanitize(view->cli, view->names[i]));
+        jobq__table_add(&table, jobq__cli_sanitize(view->cli, name));
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(stats); k++)
             jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(view->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table,
                         jobq__cli_duration(view->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, jobq__queue_status(view->cli, workers, view->names[i], values));
+        jobq__table_add(&table, jobq__queue_status(view->cli, workers, name, values));
     }
     jobq__table_end(&table);
     return ok;
@@ -122,11 +123,12 @@ static void draw_workers(watch_view *view, const jobq_workers *w, size_t rows)
     jobq__table_end(&table);
 }
 
-/* The queues get up to two thirds of the free rows, and the workers get the rest. */
+/* The queues get up to two thirds of the free rows, and the workers get the rest. Even on a very
+ * small terminal, the selected queue is drawn. */
 static void draw_tables(watch_view *view, int height)
 {
-    const size_t available = (size_t)height - HEADER_ROWS - FRAME_ROWS,
-                 max_queues = available * 2 / 3;
+    const size_t available = (size_t)height - HEADER_ROWS - FRAME_ROWS;
+    const size_t max_queues = available * 2 / 3;
     const bool has_names = fetch_queue_names(view);
     const size_t shown = view->count < max_queues ? view->count : max_queues;
     jobq_workers *workers = NULL;
@@ -162,19 +164,29 @@ static void draw(watch_view *view)
     view->cli->arena = saved;
 }
 
-/* Toggles the queue's own pause, or the global pause (of all queues) if `queue` is NULL. It reads
- * the store's list of pauses directly, because the two kinds must be told apart. */
+/* Finds out whether the queue has a pause of its own. An empty name asks for the pause of all
+ * queues (the global pause). jobq_queue_is_paused does not tell the two apart, so this reads the
+ * store's list of pauses. Returns 0 or an error code. */
+static int read_own_pause(watch_view *view, jobq_slice queue, bool *paused_out)
+{
+    const bool ignore_global = queue.n > 0;
+    jobq_batch memory = {0}; /* owns control.pauses */
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &memory};
+    const int rc = jobq__store_control(view->cli->queue->store, &control);
+
+    if (rc == 0)
+        *paused_out = jobq__pause_until(control.pauses, queue, ignore_global) != JOBQ__NOT_PAUSED;
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+/* Toggles the queue's own pause, or the global pause if `queue` is NULL. */
 static void toggle_pause(watch_view *view, const char *queue)
 {
     const size_t n = queue ? strlen(queue) : 0;
-    jobq_batch memory = {0}; /* owns control.pauses */
-    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &memory};
-    int rc = jobq__store_control(view->cli->queue->store, &control);
-    const bool paused =
-        rc == 0 && jobq__pause_until(control.pauses, jobq__slice(queue, n),
-                                     /* ignore_global */ queue != NULL) != JOBQ__NOT_PAUSED;
+    bool paused = false;
+    int rc = read_own_pause(view, jobq__slice(queue, n), &paused);
 
-    jobq__batch_free(&memory);
     if (rc == 0)
         rc = paused ? jobq_queue_resume(view->cli->queue, queue, n)
                     : jobq_queue_pause_as(view->cli->queue, queue, n, (jobq_selector){0},
@@ -219,11 +231,11 @@ static void handle_key(watch_view *view, char key)
     case CTRL_C:
         view->stop = true;
         break;
-    case 'k': /* up */
+    case 'k': /* also the up arrow */
         if (view->selected > 0)
             view->selected--;
         break;
-    case 'j': /* down */
+    case 'j': /* also the down arrow */
         if (view->selected + 1 < view->count)
             view->selected++;
         break;
@@ -253,7 +265,7 @@ static void run_loop(watch_view *view, jobq__screen *screen)
 
         draw(view);
         count = jobq__screen_wait(screen, refresh_ms, keys);
-        if (count < 0)
+        if (count < 0) /* a signal such as SIGTERM, or the terminal was closed */
             return;
         for (int i = 0; i < count && !view->stop; i++)
             handle_key(view, keys[i]);

@@ -45,7 +45,7 @@ static int run_checks(jobq__cli *cli, queue_check *checks, size_t n)
 
         if (jobq_queue_stats(cli->queue, check->queue, strlen(check->queue), check->stats) < 0)
             return jobq__cli_fail(cli);
-        /* Not from cron, which would mail the note for as long as a new queue is unused. */
+        /* Warn only on a terminal. cron would mail the note until a new queue is first used. */
         if (cli->terminal.tty_err && cli->parsed.args.count)
             jobq__cli_warn_unknown_queues(cli, &check->queue, 1);
         check->over_max = check->max >= 0 && check->stats[JOBQ_STAT_BACKLOG] > check->max;
@@ -126,9 +126,13 @@ int jobq__cmd_status_thresholds(jobq__cli *cli)
     jobq__arg_list queues = {0};
     int code = open_and_select_queues(cli, &queues);
     const size_t n = queues.count;
-    queue_check *checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
+    queue_check *checks;
     int64_t queues_over = 0;
 
+    if (code)
+        return code;
+
+    checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
     if (!checks)
         return jobq__cli_out_of_memory(cli);
     for (size_t i = 0; i < n && code == 0; i++)

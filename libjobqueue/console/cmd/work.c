@@ -32,7 +32,7 @@ bool jobq_console_reloads(void)
 void jobq_console_loaded(const char *path, size_t n)
 {
     /* An application that fails while loading has not opened the channel to the supervisor yet, but
-     * its files must be watched too. Without a supervisor, jobq__channel_open returns false. */
+     * its files must be watched too. Without a supervisor, jobq__channel_open returns NULL. */
     if (jobq__pools_is_reload_mode() || jobq__channel_open())
         jobq__channel_send("file", path, n);
 }
@@ -42,30 +42,37 @@ void jobq_console_loaded(const char *path, size_t n)
 /* cli->parsed has the arguments and the command's own options. cli->conf has the worker options
  * from the command line, with their values in its member `s`. */
 
-/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. If the
- * application has passed a worker, the argument also switches that worker to the connection. If the
- * worker uses it already, *dsn_out is not set. */
+/* Points the application's worker at another store.
+ *
+ * A store's restart mark counts its restart requests, and a worker stops when the mark differs from
+ * the one that it remembers. It must therefore remember that of the new store. */
+static int switch_connection(jobq__cli *cli, jobq_worker *worker, const char *connection)
+{
+    if (jobq_queue_select(worker->queue, connection) < 0)
+        return jobq__cli_fail(cli);
+    jobq_worker_set_restart_mark(worker, jobq_queue_restart_mark(worker->queue));
+    return 0;
+}
+
+/* Sets *dsn_out from the argument ("work redis", "work sqlite:queue.db") or from --dsn. NULL means
+ * that the application's own choice of store stands. */
 static int select_connection(jobq__cli *cli, const char **dsn_out)
 {
-    jobq__cli_args *parsed = &cli->parsed;
+    const char *argument = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
+    jobq_worker *worker = cli->binding.ready_worker;
 
-    if (parsed->args.count && parsed->dsn)
-        return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both",
-                               parsed->args.items[0]);
-    if (parsed->args.count && cli->binding.ready_worker) {
-        jobq_worker *worker = cli->binding.ready_worker;
-
-        if (strcmp(parsed->args.items[0], jobq_queue_connection(worker->queue)) == 0)
-            return 0;
-        if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
-            return jobq__cli_fail(cli);
-        /* A store's restart mark counts its restart requests, and a worker stops when the mark
-         * differs from the one that it remembers. It must therefore remember that of the new
-         * store. */
-        jobq_worker_set_restart_mark(worker, jobq_queue_restart_mark(worker->queue));
+    if (!argument) {
+        *dsn_out = cli->parsed.dsn;
+        return 0;
     }
-    *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
-    return 0;
+    if (cli->parsed.dsn)
+        return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both", argument);
+    if (worker && strcmp(argument, jobq_queue_connection(worker->queue)) == 0) {
+        *dsn_out = NULL;
+        return 0;
+    }
+    *dsn_out = argument;
+    return worker ? switch_connection(cli, worker, argument) : 0;
 }
 
 /* --json and --quiet are short for --output. */
@@ -157,13 +164,17 @@ static int load_application(jobq__cli *cli, const char *dsn)
     }
 
     code = cli->binding.load(cli->binding.user_data, cli->parsed.source, dsn, &worker);
-    /* The mark applies only if the application has chosen the store from which it was read. */
-    if (code == 0 && store && strcmp(jobq_queue_dsn(store), jobq_queue_dsn(worker->queue)) == 0) {
-        if (mark.generation >= 0) /* the mark could be read */
+    if (code == 0) {
+        const bool is_same_store =
+            store && strcmp(jobq_queue_dsn(store), jobq_queue_dsn(worker->queue)) == 0;
+        const bool is_mark_known = mark.generation >= 0;
+
+        if (is_same_store && is_mark_known)
             jobq_worker_set_restart_mark(worker, mark);
-    } else if (code == 0 && dsn) {
-        code = jobq__cli_usage(cli, "work: the worker from --%s uses a different connection, %s",
-                               cli->binding.source_option, jobq_queue_dsn(worker->queue));
+        if (!is_same_store && dsn)
+            code =
+                jobq__cli_usage(cli, "work: the worker from --%s uses a different connection, %s",
+                                cli->binding.source_option, jobq_queue_dsn(worker->queue));
     }
     jobq_queue_free(store);
     return code;
@@ -178,7 +189,7 @@ static int run_worker(jobq__cli *cli, const char *dsn)
     if (binding->limits_per_child && binding->ready_worker &&
         apply_limits_per_child(cli->conf, binding->ready_worker) < 0)
         return jobq__cli_fail(cli);
-    cli->conf->is_work_command = true; /* makes the option preload default to "auto" */
+    cli->conf->is_work_command = true; /* changes the default of --preload to "auto" */
     cli->conf->check_queue_names = parsed->queues.count > 0; /* look for typos in them */
     fflush(stdout);
     if (binding->load && !binding->ready_worker)

@@ -37,13 +37,16 @@ static const char *format_queues(jobq__cli *cli, const char *const *queues)
 {
     enum { SHOWN = 8 };
     const char *list = "";
-    size_t n;
+    size_t n = 0;
 
-    for (n = 0; queues[n]; n++)
-        if (n < SHOWN)
-            list = jobq__cli_format(
-                cli, "%s%s%s%s", list, n ? ", " : "", jobq__cli_sanitize(cli, queues[n]),
-                jobq__pauses_apply_to(cli->queue, jobq__slice_text(queues[n])) ? " (paused)" : "");
+    while (queues[n])
+        n++;
+    for (size_t i = 0; i < n && i < SHOWN; i++) {
+        const bool is_paused = jobq__pauses_apply_to(cli->queue, jobq__slice_text(queues[i]));
+
+        list = jobq__cli_format(cli, "%s%s%s%s", list, i ? ", " : "",
+                                jobq__cli_sanitize(cli, queues[i]), is_paused ? " (paused)" : "");
+    }
     if (n > SHOWN)
         return jobq__cli_format(cli, "%s and %zu more", list, n - SHOWN);
     return n ? list : "-";
@@ -69,6 +72,7 @@ static void print_running_jobs(jobq__cli *cli, const jobq_workers *workers)
     jobq__table_end(&t);
 }
 
+/* Builds both a table and JSON. --json decides which of them is printed. */
 static void print_workers(jobq__cli *cli, const jobq_workers *workers)
 {
     size_t job_count = 0;
@@ -114,7 +118,8 @@ static int print_worker_pauses(jobq__cli *cli)
 }
 
 /* The check of "status": returns JOBQ__EXIT_ALARM unless some worker takes jobs, and each queue in
- * the arguments has such a worker. */
+ * the arguments has such a worker. That worker must list the queue: running (reserved) jobs in the
+ * queue are not taken as proof of one. */
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 {
     jobq__arg_list queues = {0};
@@ -138,8 +143,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
     return code;
 }
 
-/* Implements both "workers" and "status" without thresholds. */
-int jobq__cmd_workers(jobq__cli *cli)
+static int list_workers(jobq__cli *cli, bool should_check)
 {
     jobq_workers *workers;
     int code = jobq__cli_open(cli);
@@ -158,11 +162,17 @@ int jobq__cmd_workers(jobq__cli *cli)
         print_workers(cli, workers);
     else
         jobq__cli_notice(cli, "no live workers");
-    code = code ? code : print_worker_pauses(cli);
-    if (code == 0 && cli->command->run == jobq__cmd_status)
+    if (code == 0)
+        code = print_worker_pauses(cli);
+    if (code == 0 && should_check)
         code = check_workers(cli, workers);
     jobq_workers_free(workers);
     return code;
+}
+
+int jobq__cmd_workers(jobq__cli *cli)
+{
+    return list_workers(cli, /* should_check */ false);
 }
 
 /* With --max, --max-age or QUEUE:MAX arguments, "status" checks the queues' jobs instead of the
@@ -173,5 +183,7 @@ int jobq__cmd_status(jobq__cli *cli)
     const bool has_thresholds =
         parsed->max_backlog >= 0 || parsed->max_age_ms >= 0 || parsed->max_after_colon;
 
-    return has_thresholds ? jobq__cmd_status_thresholds(cli) : jobq__cmd_workers(cli);
+    if (has_thresholds)
+        return jobq__cmd_status_thresholds(cli);
+    return list_workers(cli, /* should_check */ true);
 }

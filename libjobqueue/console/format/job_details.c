@@ -77,22 +77,22 @@ static const char *describe_run(jobq__cli *cli, const jobq_info *info)
 
 static void print_state(jobq__cli *cli, const jobq_info *info)
 {
-    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON),
-               *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
-    const char *string = jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
+    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
+    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON);
 
-    string = jobq__cli_format(cli, "%s%s", string, describe_blockage(cli, info));
-    if (*reason)
-        string = jobq__cli_format(cli, "%s (%s)", string, reason);
-    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_RESERVED)
-        string = jobq__cli_format(cli, "%s on %s", describe_run(cli, info), worker);
+    if (state == JOBQ_RESERVED) {
+        printf("%-10s %s on %s", "state", describe_run(cli, info),
+               jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY));
+    } else {
+        printf("%-10s %s%s", "state", jobq_state_name(state), describe_blockage(cli, info));
+        if (*reason)
+            printf(" (%s)", reason);
+    }
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
-        string = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
-                                  string);
+        printf(", snoozed: waiting for a worker with a matching handler");
     if (jobq_info_number(info, JOBQ_INFO_CANCEL))
-        string = jobq__cli_format(cli, "%s, cancellation requested (%s)", string,
-                                  jobq__info_cancel_name(info));
-    print_field("state", string);
+        printf(", cancellation requested (%s)", jobq__info_cancel_name(info));
+    putchar('\n');
 }
 
 /* Prints a line such as "attempt 2 (2 deliveries, 1 failure, ...)". A delivery hands the job to a
@@ -126,7 +126,8 @@ static const char *describe_option(jobq__cli *cli, const jobq_info *info, const 
                                    const char *value)
 {
     const char *name = jobq_info_text(info, JOBQ_INFO_NAME, NULL);
-    const bool is_framework_job = jobq_display_name(name) != name; /* such as "laravel:..." */
+    /* A framework's job has a prefix such as "laravel:", which the display name skips. */
+    const bool is_framework_job = jobq_display_name(name) != name;
     const bool is_deadline = strcmp(key, "retry_until") == 0 || strcmp(key, "expires") == 0;
 
     if (strcmp(key, "record_starts_from") == 0) /* tunes how attempts are counted */
@@ -236,6 +237,8 @@ static const char *format_error(jobq__cli *cli, const char *class_name, const ch
     return *message ? message : class_name;
 }
 
+/* Prints "CLASS at FILE:LINE", with the message and the trace below it. If the error has no class,
+ * the message takes its place. */
 static void print_error(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name, *message, *location, *trace;
@@ -302,8 +305,10 @@ static void print_logs(jobq__cli *cli, const jobq_info *info)
                                               (long long)attempt.log_dropped));
         print_block(cli, attempt.log);
     }
-    print_field("log", jobq_info_log(info) ? "unfinished attempt" : "");
-    print_block(cli, jobq_info_log(info));
+    if (jobq_info_log(info)) {
+        print_field("log", "unfinished attempt");
+        print_block(cli, jobq_info_log(info));
+    }
 }
 
 static void print_rerun_link(jobq__cli *cli, const jobq_info *info)

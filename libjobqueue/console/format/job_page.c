@@ -102,12 +102,21 @@ static const char *format_tags(jobq__cli *cli, const jobq_info *info)
     return list;
 }
 
-/* Adds the cells in the order of begin_table's titles. A column that does not matter for the listed
- * state gets empty cells, which hides it. */
+/* Adds an empty cell unless `is_shown`. That hides a column whose title begins with '?'. */
+static void add_cell_if(jobq__table *table, bool is_shown, const char *text)
+{
+    jobq__table_add(table, is_shown ? text : "");
+}
+
+/* Adds the cells in the order of begin_table's titles. */
 static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info)
 {
     const long long priority = jobq_info_number(info, JOBQ_INFO_PRIORITY);
+    const char *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
+    const char *group = jobq__job_string(cli, info, JOBQ_INFO_GROUP);
+    const char *kept_until = jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS);
     const int listed_state = jobs->listed_state;
+    const bool shows_tags = listed_state != SEVERAL_STATES && listed_state != JOBQ_DEAD;
     jobq__table *table = &jobs->table;
 
     jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_ID));
@@ -118,20 +127,13 @@ static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info)
     jobq__table_add(table, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
     jobq__table_add(table, jobq__job_time(cli, info, time_columns[listed_state].field));
     jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_REASON));
-    jobq__table_add(table, listed_state == JOBQ_RESERVED
-                               ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
-                               : "");
-    jobq__table_add(table, listed_state == JOBQ_READY && priority
-                               ? jobq__cli_format(cli, "%lld", priority)
-                               : "");
-    jobq__table_add(
-        table, listed_state == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP) : "");
-    jobq__table_add(
-        table, listed_state == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
+    add_cell_if(table, listed_state == JOBQ_RESERVED, worker);
+    add_cell_if(table, listed_state == JOBQ_READY && priority != 0,
+                jobq__cli_format(cli, "%lld", priority));
+    add_cell_if(table, listed_state == JOBQ_BLOCKED, group);
+    add_cell_if(table, listed_state == JOBQ_DONE, kept_until);
     jobq__table_add(table, jobq__summarize_arguments(cli, info));
-    jobq__table_add(table, listed_state == SEVERAL_STATES || listed_state == JOBQ_DEAD
-                               ? ""
-                               : format_tags(cli, info));
+    add_cell_if(table, shows_tags, format_tags(cli, info));
     jobq__table_add(table, format_last_error(cli, info));
 }
 

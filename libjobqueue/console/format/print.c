@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints errors and notices, maps errors to exit codes, and formats values for display.
+ * Prints errors and notices, maps errors to exit codes, and formats values for display. Returned
+ * strings are valid until the command ends, and are "" if memory runs out.
  */
 #include "console/format/print.h"
 
@@ -19,16 +20,19 @@ enum { LINE_SIZE = 2048 };
  * user runs this program, such as "python -m jobqueue". */
 void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text)
 {
-    for (const char *p; (p = strstr(text, "jobqueue ")) != NULL; text = p + strlen("jobqueue")) {
-        const bool is_command = p > text && (p[-1] == '"' || p[-1] == '`');
+    const char *match;
 
-        fprintf(out, "%.*s%s", (int)(p - text), text, is_command ? cli->program : "jobqueue");
+    while ((match = strstr(text, "jobqueue ")) != NULL) {
+        const bool is_quoted = match > text && (match[-1] == '"' || match[-1] == '`');
+
+        fprintf(out, "%.*s%s", (int)(match - text), text, is_quoted ? cli->program : "jobqueue");
+        text = match + strlen("jobqueue");
     }
     fprintf(out, "%s\n", text);
 }
 
-/* Prints one line to stderr. It first closes the command's JSON result, if its last member is
- * complete, so that the message does not appear inside it. */
+/* Prints one line to stderr. It first closes the command's JSON result, so that the message does
+ * not appear inside it. The result stays open in the middle of a nested list or object. */
 JOBQ_PRINTF(4, 0)
 static void print_message(const jobq__cli *cli, const char *prefix, bool color, const char *fmt,
                           va_list args)

@@ -44,6 +44,12 @@ static const jobq_step_info *find_waiting(const jobq_info *job, const jobq_step_
     return is_delayed && summary->waiting ? &summary->waiting->info : NULL;
 }
 
+/* A wait for signals is shown by their names, such as "approved, rejected", not by the step's. */
+static const char *awaited_name(const jobq_step_info *info)
+{
+    return info->signals ? info->signals : info->name;
+}
+
 /* Returns -1 if the step has not ended. */
 static int64_t duration_ms(const jobq_step_info *info)
 {
@@ -77,7 +83,7 @@ void jobq__steps_json(jobq__cli *cli, const jobq_info *job, const jobq_step_summ
         return;
     }
     jobq__json_open(j, "waiting_for", '{');
-    jobq__json_string(j, "name", waiting->signals ? waiting->signals : waiting->name);
+    jobq__json_string(j, "name", awaited_name(waiting));
     jobq__json_string(j, "kind", jobq_step_kind_name(waiting->kind));
     jobq__json_time(j, "due_at", waiting->due_at_ms);
     jobq__json_string(j, "flow_id", waiting->flow_id);
@@ -92,8 +98,9 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
 {
     const jobq_step *step = &info->step;
     const jobq_step_value value = step->value;
-    /* The value of an unfinished step is the cursor from which it will continue. A signal that no
-     * wait has taken yet is listed as unfinished too, but its value is the one that was sent. */
+    /* A long step can save a cursor from which it continues, and that is its value until it ends.
+     * A signal that arrived before the job waited for it also has the state RUNNING, but its value
+     * is the one that was sent. */
     const bool is_checkpoint =
         step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL;
     const char *text;
@@ -125,12 +132,12 @@ void jobq__steps_print_table(jobq__cli *cli, const jobq_step_summary *summary)
     jobq__table_begin(&table, cli, "STEP", "KIND", "STATUS", "KEY", "STARTED", ">DURATION",
                       "RESULT", (char *)NULL);
     for (size_t i = 0; i < summary->count; i++) {
-        const jobq_step_entry *step = &summary->steps[i];
-        const jobq_step_info *info = &step->info;
+        const jobq_step_entry *entry = &summary->steps[i];
+        const jobq_step_info *info = &entry->info;
 
-        jobq__table_add(&table, jobq__cli_sanitize(cli, step->title));
+        jobq__table_add(&table, jobq__cli_sanitize(cli, entry->title));
         jobq__table_add(&table, jobq_step_kind_name(info->kind));
-        jobq__table_add(&table, jobq__cli_format(cli, "%s%s", step->status,
+        jobq__table_add(&table, jobq__cli_format(cli, "%s%s", entry->status,
                                                  info->has_pending_undo ? ", undo pending" : ""));
         jobq__table_add(&table, info->key);
         jobq__table_add(&table, jobq__cli_time(cli, info->started_at_ms));
@@ -142,7 +149,7 @@ void jobq__steps_print_table(jobq__cli *cli, const jobq_step_summary *summary)
 
 static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
 {
-    const char *name = jobq__cli_sanitize(cli, info->signals ? info->signals : info->name);
+    const char *name = jobq__cli_sanitize(cli, awaited_name(info));
     const char *due = jobq__cli_time(cli, info->due_at_ms);
 
     if (info->kind == JOBQ_STEP_KIND_CALL)
@@ -167,7 +174,8 @@ static void print_running(jobq__cli *cli, const jobq_step_summary *summary)
         printf("running    no step is reported; the last one was stored at %s\n", since);
 }
 
-/* Prints `text`, followed by the steps that have not been undone yet. */
+/* Prints `text`, followed by the steps that have not been undone yet. The summary counts all of
+ * them, but has the titles of only the newest. */
 static void print_undo_state(jobq__cli *cli, const jobq_step_summary *summary, jobq__style style,
                              const char *text)
 {

@@ -103,6 +103,8 @@ void jobq__table_begin(jobq__table *table, const jobq__cli *cli, ...)
     while (table->columns < JOBQ__TABLE_COLUMNS && va_arg(args, const char *))
         table->columns++;
     va_end(args);
+
+    /* This is a second pass, because jobq__table_add needs the number of columns. */
     va_start(args, cli);
     for (size_t i = 0; i < table->columns; i++) {
         title = va_arg(args, const char *);
@@ -153,13 +155,18 @@ static void print_aligned(const jobq__table *table, const char *const *row, size
  * word is always printed in full. */
 static void print_shortened(const char *cell, size_t max)
 {
-    size_t width, n = fitting_length(cell, max, &width);
+    const size_t max_before_dots = max > strlen(" ...") ? max - strlen(" ...") : 0;
+    size_t width, n;
 
-    if (cell[n])
-        n = fitting_length(cell, max > strlen(" ...") ? max - strlen(" ...") : 0, &width);
-    while (n > 0 && cell[n] && cell[n] != ' ')
+    if (display_width(cell) <= max) {
+        fputs(cell, stdout);
+        return;
+    }
+    n = fitting_length(cell, max_before_dots, &width);
+    while (n > 0 && cell[n] != ' ')
         n--;
-    n = n ? n : strcspn(cell, " ");
+    if (n == 0)
+        n = strcspn(cell, " ");
     printf("%.*s%s", (int)n, cell, cell[n] ? " ..." : "");
 }
 
@@ -172,15 +179,18 @@ static void print_overflow(const jobq__table *table, const char *const *titles,
     size_t width;
 
     for (size_t i = first; i < table->columns; i++) {
-        const size_t label = strlen(titles[i]) + strlen(": ");
-        bool fits;
+        const size_t label_width = strlen(titles[i]) + strlen(": ");
 
         if (!*row[i] || strcmp(row[i], "-") == 0)
             continue;
         width = display_width(row[i]);
-        fits = used + COLUMN_GAP + label + width <= max;
-        printf("%s%*s", fits ? "" : "\n", fits ? COLUMN_GAP : INDENT, "");
-        used = (fits ? used + COLUMN_GAP : INDENT) + label;
+        if (used + COLUMN_GAP + label_width + width <= max) {
+            printf("%*s", COLUMN_GAP, "");
+            used += COLUMN_GAP + label_width;
+        } else {
+            printf("\n%*s", INDENT, "");
+            used = INDENT + label_width;
+        }
         for (const char *p = titles[i]; *p; p++)
             putchar(jobq__to_lower(*p));
         fputs(": ", stdout);
