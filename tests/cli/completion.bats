@@ -54,6 +54,7 @@ assert_zsh_completes() {
     load_bash_completion
     assert_bash_completes 'jobqueue jobs q --state=de' delayed dead
     assert_bash_completes 'jobqueue queue:jobs q --state=rea' ready
+    assert_bash_completes 'jobqueue jobs q --state=b' blocked
     assert_bash_completes 'jobqueue work --output=js' json
     assert_bash_completes 'jobqueue push a --unique-scope=un' until_done until_started
     assert_bash_completes 'jobqueue retry --reason=un' undecodable unknown_name unsupported_version undo_failed

@@ -15,7 +15,7 @@
 /* The values to offer for options that do not list their own in `keywords`. */
 static const struct {
     const char *option, *choices;
-} option_choices[] = {{"state", "ready delayed retrying running done dead"},
+} option_choices[] = {{"state", "ready delayed retrying blocked waiting running done dead any"},
                       {"reason",
                        "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
                        "unknown_name unsupported_version failed_by_handler not_retryable cancelled "
