@@ -197,6 +197,8 @@ int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
         return epoll;
     if (epoll >= 0)
         close(epoll);
+    if (pidfd >= 0)
+        close(pidfd);
     return -1;
 }
 
