@@ -17,7 +17,7 @@ use Symfony\Component\Mime\Address;
 use Symfony\Component\Mime\Email;
 
 /**
- * Builds the payload that the store has for a message:
+ * Builds the payload that is stored for a message. It is an array with these keys:
  *
  *     $arguments       a readable copy of the message's simple properties, for the dashboard and filters such as --arg
  *     body, headers    the output of the transport's serializer

@@ -98,7 +98,8 @@ final class StoredJobs
     public function removeWaiting(string $id): void
     {
         try {
-            // This dry run throws if the job has pending undos. Cancelling would run them instead of removing the job.
+            // This dry run throws if the job has pending undos: functions that reverse its finished steps, such as a
+            // refund. Cancelling would run them instead of removing the job.
             $this->store->forget($id, state: 'waiting', dryRun: true);
         } catch (NotFound) {
             // The job is no longer waiting, but it may be running.

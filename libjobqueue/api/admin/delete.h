@@ -19,8 +19,9 @@
  * is NULL, it receives 0 or an error code for each id. Returns the number of deleted jobs or an
  * error code. */
 int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states);
-/* The same for jobs that the caller has just read from the store. It does not first enqueue the
- * pushes from applications' transactions, and leaves the history of done jobs alone. */
+/* A cheaper version, for jobs that the caller has just read from the store. It does not search the
+ * history of done jobs, or the jobs that were pushed in an application's transaction and are not
+ * enqueued yet. */
 int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states);
 /* Finds the job that keeps a flow (a chain, batch or graph) from being deleted: a dead one with
  * pending undos. Writes its id, or the flow's own id if there is none. */

@@ -8,11 +8,12 @@
 
 #include "api/admin/erasure.h"
 
-/* Has the framework's adapter list the jobs inside this job's payload, such as the rest of a
- * Laravel chain. Adds the job to `kept` if only some of them are the person's, or if the adapter is
- * unavailable. `is_selected` says whether the job itself would be erased. Does nothing unless the
- * adapter marked the job, with the context entry "$eraser", when it was pushed. Returns 0 or an
- * error code. */
+/* A payload can contain further jobs, such as the rest of a Laravel chain. The framework's adapter
+ * marks such a job with the context entry "$eraser" when it is pushed. Other jobs are ignored.
+ *
+ * Asks the adapter to list the contained jobs. Adds `job` to erasure->kept if only some of them are
+ * the person's, or if the adapter is unavailable. `is_selected` says whether `job` itself would be
+ * erased. Returns 0 or an error code. */
 int jobq__erasure_examine_embedded(jobq__erasure *erasure, const jobq_info *job, bool is_selected);
 
 #endif

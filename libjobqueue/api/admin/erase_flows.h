@@ -11,9 +11,9 @@
 
 #include "api/admin/erasure.h"
 
-/* Marks a flow as "discarded" if all its members are erased, or its parent is. It then starts no
- * more jobs. Adds its callbacks or child jobs to erasure->derived, which is all that a dry run
- * does. Call this after jobq__erasure_commit_members. */
+/* Finds the flows whose members are all erased, or whose parent is. Adds their callbacks and child
+ * jobs to erasure->derived, to be erased too. Except in a dry run, it also marks these flows as
+ * "discarded", so that they start no more jobs. Call this after jobq__erasure_commit_members. */
 int jobq__erasure_discard_flows(jobq__erasure *erasure);
 /* Call this after deleting the jobs. Deletes the discarded flows, unless some jobs could not be
  * deleted (`has_remaining_jobs`). In other flows, it reports the jobs that depended on erased

@@ -14,8 +14,8 @@
  * job's argument `email`, "email" is added to `names`. Returns 0 or an error code. */
 int jobq__identifying_arguments_learn(jobq__id_set *names, const jobq_filter *filter,
                                       const jobq_info *job);
-/* Whether the job has another value than the filter's for the filter's argument or, if the filter
- * names no argument, for one of `names`. */
+/* With a filter such as user_id=42, returns whether the job has a different user_id. With a text
+ * search, returns whether one of the arguments in `names` differs from that text. */
 bool jobq__job_names_someone_else(jobq__id_set *names, const jobq_filter *filter,
                                   const jobq_info *job);
 

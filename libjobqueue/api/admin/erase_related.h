@@ -9,8 +9,9 @@
 
 #include "api/admin/erasure.h"
 
-/* Examines all jobs, after the matching ones have been found. Adds ids to erasure->kept, ->derived
- * and ->undecided, and changes nothing in the store. Returns 0 or an error code. */
+/* Examines all jobs, after the person's own have been found. Adds ids to erasure->kept (must stay),
+ * ->derived (are erased too) and ->undecided (are left to the operator). Changes nothing in the
+ * store. Returns 0 or an error code. */
 int jobq__erasure_examine_related(jobq__erasure *erasure);
 
 #endif

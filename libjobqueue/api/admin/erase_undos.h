@@ -15,8 +15,8 @@
 /* Lists all jobs with pending undos in erasure->with_undos. Call this at the start of each pass
  * over the store, before anything is erased. Returns 0 or an error code. */
 int jobq__erasure_find_undos(jobq__erasure *erasure);
-/* Checks whether any job in the tree of `job` has pending undos. If so, it adds both jobs to
- * erasure->kept and returns 1. Otherwise it returns 0 or an error code. */
+/* If any jobs in the tree of `job` have pending undos, adds them and `job` to erasure->kept and
+ * returns 1. Otherwise returns 0 or an error code. */
 int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job);
 
 #endif

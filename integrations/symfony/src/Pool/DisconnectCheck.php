@@ -11,8 +11,8 @@ use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Doctrine\ConnectHook;
 
 /**
- * A Doctrine middleware that makes PostgreSQL cancel the query of a killed child. By default the query runs on and
- * keeps its locks.
+ * A Doctrine middleware that makes PostgreSQL cancel a handler's query if jobqueue:work kills its process, as at a
+ * timeout. By default the query runs on and keeps its locks.
  *
  * @internal
  */

@@ -11,9 +11,11 @@ use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 /**
  * Stands in for a transport in the Messenger worker that runs in a child process of jobqueue:work.
  *
- * The master process fetches the messages, so get() returns the one that SteppedWorker has put into $source. A second
- * get() throws EndOfTurn, which returns control to SteppedWorker. Outcomes go to the real transport, except for a
- * message whose retry could not be sent: acknowledging that would lose it.
+ * SteppedWorker runs that worker one loop iteration (a turn) at a time, and sets $source before each. The first get()
+ * returns the messages from $source. The second throws EndOfTurn, which returns control to SteppedWorker.
+ *
+ * Outcomes go to the real transport, except for a message whose retry could not be sent: the transport would delete the
+ * only copy.
  *
  * @internal
  */
@@ -38,7 +40,7 @@ final class Inbox implements ReceiverInterface
         return $source($this->transport);
     }
 
-    /** Symfony 8.1 also acknowledges a failed message that is due for a retry. Earlier versions reject it. */
+    /** Needs the same check as reject(), because Symfony 8.1 also acknowledges a failed message that it retries. */
     public function ack(Envelope $envelope, mixed ...$arguments): void
     {
         if (!in_array($envelope->getMessage(), $this->events->unsentMessages, true)) {

@@ -58,6 +58,7 @@ final class Poller
         } catch (\Throwable $e) {
             $concernsMessage = $this->messenger->hasBegunMessage() || $e instanceof MessageDecodingFailedException;
             if (!$concernsMessage) {
+                // The transport may be down, for example. This logs the error and delays the child's next poll.
                 $this->child->backOff($e);
                 if ($this->settings->stopWhenEmpty) {
                     $this->native->stop(1); // the exit status

@@ -19,7 +19,7 @@ use Symfony\Component\Messenger\Stamp\HandledStamp;
  */
 final class ChildResult
 {
-    /** Returns the first result of a handler that is not null. */
+    /** Returns the first non-null value that the message's handlers have returned. */
     public static function of(Envelope $envelope): mixed
     {
         return array_reduce(
@@ -34,9 +34,10 @@ final class ChildResult
         try {
             $stamp->result = $stamp->transport->stepValues()->pack(self::of($envelope));
             if ($error !== null) {
+                // If the handler had asked Steps to undo its work, that has already happened.
                 $job->fail($error, undo: false);
             } elseif ($stamp->workerStoresResult) {
-                $job->delete(); // The worker is jobqueue:work, which stores $stamp->result itself.
+                $job->delete(); // This ends the job as done. jobqueue:work then stores $stamp->result itself.
             } else {
                 $job->done($stamp->result);
             }

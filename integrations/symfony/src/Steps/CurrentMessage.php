@@ -53,7 +53,7 @@ final class CurrentMessage
     }
 
     /**
-     * Returns the object that runs the current message's steps in place, or throws again what fail() has thrown. A
+     * Returns the object that runs the current message's steps in place, or rethrows the exception of Steps::fail(). A
      * handler that is called without a bus gets a new object each time, because no middleware would reset it.
      */
     public function inPlaceSteps(): InPlaceSteps

@@ -12,9 +12,9 @@ use Symfony\Component\Messenger\Handler\HandlersLocatorInterface;
 /**
  * Decorates a bus's locator of handlers, so that the handlers of a message can be called one at a time.
  *
- * Messenger calls all handlers in one loop, which a handler that is suspended in a step (see Steps) would end for the
- * others too. SuspensionBoundary therefore sets `takesOneHandler` on the JobStamp before each call. This class then
- * returns only the next handler, and keeps that one and the remaining ones on the stamp.
+ * Messenger calls all handlers in one loop. A handler that pauses with Steps::sleep() unwinds the stack, which would
+ * end that loop and skip the others. The middleware SuspensionBoundary therefore runs the loop once per handler, and
+ * sets `takesOneHandler` on the JobStamp each time. This class then returns only the next handler.
  *
  * @internal
  */
