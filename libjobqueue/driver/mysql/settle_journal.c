@@ -9,7 +9,8 @@
  */
 #include "driver/mysql/settle.h"
 
-/* DONE and DEAD leave new_admission at 0. */
+/* A job that has ended (DONE or DEAD) gets an event, and flags of 0. Any other entry has only the
+ * flags, and is not written if they are unchanged. */
 static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
                                             const mysql_journal_job *job, bool is_cancelled)
 {
@@ -34,7 +35,8 @@ static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
 
 /* Reports a settlement in the journal. Limits apply to a group of jobs, such as one customer's, so
  * a job that moves to another group first frees its slot in the old group. BLOCK sends a job back
- * to wait for a limit, so it needs a new slot, as does a retry without a delay. */
+ * to wait for a limit, so it is reported as "available", which asks for a new slot. So is a retry
+ * without a delay. */
 void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
                                     mysql_journal_job *job, bool is_cancelled,
                                     int64_t retry_delay_ms)

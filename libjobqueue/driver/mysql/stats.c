@@ -19,6 +19,8 @@ typedef struct {
     jobq_counts *counts;
 } count_call;
 
+/* The queries need the server's start time to tell whose lease has expired, because workers get
+ * time to reconnect after a restart. */
 static int count_jobs(mysql_store *store, void *context)
 {
     const count_call *call = context;
@@ -41,7 +43,7 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 
 /* Counts one page of a queue's unfinished jobs, so that no query takes long on a large queue.
  * page->part selects the state, and lane, rank, time and seq are the cursor into its index.
- * JOBQ_BACKLOG_OTHER counts the few jobs in all other states at once, and ignores both. */
+ * JOBQ_BACKLOG_OTHER counts the few jobs in all other states at once, and needs no cursor. */
 static int count_backlog(mysql_store *store, void *context)
 {
     static const int states[JOBQ_BACKLOG_PARTS] = {[JOBQ_BACKLOG_READY] = SQL_STATE_READY,

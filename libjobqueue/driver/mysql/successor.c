@@ -10,7 +10,8 @@
 
 /* Makes a successor the owner of its key. The first UPDATE matches only a job without a group. A
  * job with one is subject to the group's limits, which learn of it from an entry in the journal
- * table. Writing both needs a transaction. */
+ * table. For such a job, the UPDATE is repeated in a transaction that also writes the entry. The
+ * enclosing jobq__mysql_run_operation() commits it. */
 static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
 {
     int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,

@@ -55,10 +55,11 @@ int jobq__pgsql_attachments(void *store, jobq_attachments *params)
     jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
     jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));
     jobq__pgsql_add_writes(&args, params->writes, params->write_count);
-    jobq__pgsql_add_bool(&args, params->only_new);
+    jobq__pgsql_add_bool(&args, params->only_new); /* write nothing if one of the keys exists */
     jobq__pgsql_add_bytes(&args, params->awaited);
-    jobq__pgsql_add_bool(&args, params->read);
-    jobq__pgsql_add_bool(&args, params->no_wait);
+    jobq__pgsql_add_bool(&args, params->read);    /* return all attachments */
+    jobq__pgsql_add_bool(&args, params->no_wait); /* fail if the job's row stays locked */
+    /* If the reply is lost, a read is repeated, but a write reports an unknown outcome. */
     rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
                           params->write_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, params));

@@ -6,6 +6,7 @@
  * applies limits and advances chains and batches, reads the entries and deletes those that it has
  * processed. Entries that say "so many jobs have begun to wait for a limit" are called arrivals,
  * and are kept in a separate list. The SQL is in sql/functions/journal_read.sql.
+ * jobq_journal_entry (driver/interface/) describes the fields.
  */
 #include "driver/pgsql/pgsql.h"
 

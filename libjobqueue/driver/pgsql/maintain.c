@@ -40,8 +40,10 @@ static int maintain(pgsql_store *store, jobq_maintenance *params)
     int rc;
 
     jobq__pgsql_add_int(&args, (int64_t)params->limit);
+    /* A job "stalls" if it is rescued before it starts. This many in a row count as a crash. */
     jobq__pgsql_add_int(&args, params->stalls_per_crash);
     jobq__pgsql_add_bool(&args, params->allow_rescue);
+    /* A crashed job's history entry consists of these two parts around the dead worker's id. */
     jobq__pgsql_add_bytes(&args, params->crash_entry_head);
     jobq__pgsql_add_bytes(&args, params->crash_entry_tail);
     jobq__pgsql_add_int(&args, due_mark);

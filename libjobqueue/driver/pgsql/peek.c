@@ -20,7 +20,8 @@ int jobq__pgsql_peek(void *store, jobq_peek *peek)
     jobq__pgsql_add_array(&args, PG_INT8, peek->range_count);
     for (size_t i = 0; i < peek->range_count; i++)
         jobq__pgsql_append_int(&args, (int64_t)peek->ranges[i].limit);
-    /* below_priority applies only to a request for ready jobs, which has a single range. */
+    /* A range without a lane asks instead for the ready jobs below this priority, which may have to
+     * give their place in a limit to more urgent jobs. Such a request has only that range. */
     jobq__pgsql_add_int(&args, peek->ranges[0].below_priority);
     jobq__pgsql_add_bool(&args, peek->with_bodies);
     rc = jobq__pgsql_call(store, SQL_PEEK, &args, PG_SAFE_TO_RETRY, &rows);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes and decodes a job's "details": its last error and the history of its attempts. They are
- * stored compressed in the "error field". Lua cannot compress, so scripts append to a separate
- * "history field".
+ * stored in two fields of a Redis hash:
+ *
+ *   error field    the last error and the history up to it, compressed together
+ *   history field  later history entries, appended by Lua scripts, which cannot compress
  */
 #ifndef JOBQ_DRIVER_REDIS_DETAILS_H
 #define JOBQ_DRIVER_REDIS_DETAILS_H

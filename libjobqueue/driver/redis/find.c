@@ -22,6 +22,7 @@ static void add_find_script(const rds_visit *visit)
     jobq__redis_add_slice(&visit->store->conn, state->id);
     jobq__redis_add_int(&visit->store->conn,
                         state->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
+    /* This lets the script follow a job that has just been moved to another queue. */
     jobq__redis_add_int(&visit->store->conn, state->searches_all_queues);
 }
 

@@ -8,7 +8,8 @@
 
 #include "driver/redis/store.h"
 
-/* A job as it is stored. */
+/* A job as it is stored. A stream entry cannot be changed, so what has happened since it was
+ * written is stored separately, and overrides `meta`: a rescue, a cancellation or attachments. */
 typedef struct {
     jobq_slice job, meta;       /* what was pushed, and what changes between attempts */
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */

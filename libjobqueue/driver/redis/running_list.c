@@ -41,9 +41,9 @@ static size_t count_running_in_queue(const jobq_exchange *exchange, jobq_slice q
  * (`settle`) and fetches new jobs. Pipelines one script for each queue that has running jobs, and
  * returns the number of scripts.
  *
- * Some jobs may start only once they are in the stored list, so *covers_all_out says whether the
- * scripts cover the whole list. It is false if the list is empty, or has a job whose queue this
- * connection does not know. */
+ * A job with tries=1 may start only once it is in the stored list, or a crash could make it run
+ * twice. *covers_all_out therefore says whether the scripts cover the whole list. It is false if
+ * the list is empty, or has a job whose queue this connection does not know. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
                                    bool *covers_all_out)
 {

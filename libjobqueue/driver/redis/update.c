@@ -17,11 +17,13 @@ static void add_update_script(rds_store *store, const void *context, jobq_slice 
     jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_JOBS, &queue, 1,
                              FIXED_ARGS + count + fence_count);
     jobq__redis_add_int(&store->conn, params->action);
-    jobq__redis_add_int(&store->conn, params->states);
+    jobq__redis_add_int(&store->conn, params->states); /* a bit for each state to act on */
+    /* only_plain skips jobs that are in a chain or batch, or have saved steps or signals. */
     jobq__redis_add_int(&store->conn, params->only_plain);
     jobq__redis_add_int(&store->conn, params->dry_run);
-    jobq__redis_add_int(&store->conn, params->fresh);
+    jobq__redis_add_int(&store->conn, params->fresh); /* a retry deletes steps and signals */
     jobq__redis_add_int(&store->conn, (int64_t)count);
+    /* An optional new payload for a single job, and the history entry that records the edit. */
     jobq__redis_add_slice(&store->conn, params->edit.header);
     jobq__redis_add_slice(&store->conn, params->edit.body);
     jobq__redis_add_slice(&store->conn, params->edit.history);

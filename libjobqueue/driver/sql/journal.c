@@ -2,7 +2,8 @@
  *
  * Converts between journal entries and table rows, for all SQL drivers. The journal is a queue's
  * log of job events, such as "job 7 is done". Workers read it to update limits, batches and chains.
- * jobq_journal_entry (driver/interface/) describes the fields.
+ * An entry's old and new "admission" say how the job counts against limits before and after it.
+ * jobq_journal_entry (driver/interface/) describes the other fields.
  */
 #include "driver/sql/sql.h"
 #include "util/error.h"

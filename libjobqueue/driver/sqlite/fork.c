@@ -26,6 +26,7 @@ static void before_fork(void)
         jobq__sqlite_lock_store(store, /* for_fork */ true);
         if (store->in_memory)
             continue;
+        /* Closing the last connection normally runs a checkpoint, which would delay the fork. */
         if (store->db)
             sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         jobq__sqlite_disconnect(store);
@@ -42,7 +43,7 @@ static void after_fork(void)
 
 static void install_fork_handlers(void)
 {
-    jobq__lock_fd_init();
+    jobq__lock_fd_init(); /* a child also closes the descriptors that are kept for file locks */
     jobq__fork_register(before_fork, after_fork);
 }
 

@@ -25,6 +25,7 @@ size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, siz
 bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply);
 
 enum { RDS_SLOTS = 16384 };
+/* Returns the hash slot of a key of `n` bytes. */
 int jobq__redis_slot(const char *key, size_t n);
 /* Returns the key of an encoded command: its first argument that starts with a brace. */
 jobq_slice jobq__redis_key_of(const char *command, size_t n);
