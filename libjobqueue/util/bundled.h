@@ -17,8 +17,8 @@ const char *jobq__system_ca_file(void);
  * NULL if none is found, or if SSL_CERT_FILE or SSL_CERT_DIR is set, which OpenSSL reads itself. */
 const char *jobq__bundled_ca_file(void);
 
-/* Writes the path of `name`, which tools/package-wheel puts beside the extension module, to `path`
- * and returns it. Returns NULL if the system's files apply. */
+/* Writes the path of the bundled file `name`, which is beside the extension module, to `path` and
+ * returns it. Returns NULL if that path is unknown or does not fit. */
 const char *jobq__bundled_path(const char *name, char *path, size_t size);
 
 #endif

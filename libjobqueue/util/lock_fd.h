@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Descriptors for files that other code in this process may lock with POSIX record locks.
+ * Opens and locks the SQLite driver's files, which a second copy of SQLite in this process may also
+ * lock, with POSIX record locks.
  *
  * POSIX locks belong to the process: they do not exclude another library in the same process, and
- * closing any descriptor of the file releases all of them. This module uses open file description
- * locks, which conflict with POSIX locks even within a process. It also keeps a released descriptor
- * open for reuse while the file is locked.
+ * closing any descriptor of the file releases all of them. This module therefore uses open file
+ * description locks, which conflict with POSIX locks even within a process. It also does not close
+ * a released descriptor while the file is locked, but keeps it for reuse.
  *
  * The functions are thread-safe, but must not run concurrently with fork().
  */

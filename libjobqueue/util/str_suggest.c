@@ -44,6 +44,7 @@ static size_t edit_distance(const char *a, const char *b)
 
     if (na > MAX || nb > MAX)
         return MAX;
+    /* Row 0 and column 0 insert or delete every letter, with 1 extra for the first. */
     for (size_t j = 0; j <= nb; j++)
         rows[0][j] = j + (j > 0);
     for (size_t i = 1; i <= na; i++) {

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes the messages that scheduler/encode.c and scheduler/event_queue.c produce.
+ * Decodes the messages sent to a process that runs handlers. Each is a job to run (from
+ * scheduler/encode.c) or an event for the application's listeners (from scheduler/event_queue.c).
  */
 #ifndef JOBQ_WORKER_COMMON_DECODE_H
 #define JOBQ_WORKER_COMMON_DECODE_H
 
 #include "worker/common/event.h"
 
-/* `overflow` is the child's shared-memory buffer for large bodies. The header and body are copied
- * into `copy`; if that is NULL, they point into the message. Returns false if memory runs out. */
+/* Fills `job`. A body that is too large for the message is read from the shared-memory buffer
+ * `overflow`. Unless `copy` is NULL, the job's header and body are copied into it, so that they
+ * outlive the message. Returns false if memory runs out. */
 bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jobq__buf *copy,
                       jobq_job *job);
-/* Also decodes the event's job, if it has one, into `job`. Returns JOBQ_STEP_EVENT, JOBQ_ENOMEM,
- * or 0 if the event is malformed. */
+/* Fills `event`, and also `job` if the event is about one. Returns JOBQ_STEP_EVENT on success,
+ * JOBQ_ENOMEM, or 0 if the event is malformed. */
 int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_job *job,
                        jobq_event *event);
 

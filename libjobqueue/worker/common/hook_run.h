@@ -8,9 +8,11 @@
 
 #include <jobqueue/sys/worker.h>
 
-/* Loads the current hook's dead job and returns JOBQ_STEP_HOOK. If that fails, postpones or fails
- * the hook job and returns 0. `packed_n` is the length of the dead job that the dispatcher has put
- * after the hook's body. If it is 0, the job is read from the store. */
+/* Sets worker->dead_job and returns JOBQ_STEP_HOOK, which tells the caller to run the callback. If
+ * loading fails, postpones or fails the hook job and returns 0.
+ *
+ * The dead job may have arrived with the hook job, as `packed_n` bytes after its body. If
+ * `packed_n` is 0, it is read from the store. */
 int jobq__hook_open(jobq_worker *worker, size_t packed_n);
 void jobq__hook_close(jobq_worker *worker); /* frees the dead job */
 

@@ -4,7 +4,8 @@
  * limit. Only private memory counts, not the pages that it shares with its parent.
  *
  * The limit is checked after every job, but measuring private memory is slow. Most checks therefore
- * reuse the last measurement, if cheaper figures show that the limit cannot have been passed.
+ * reuse the last measurement, if two cheaper figures (the resident size and the number of page
+ * faults) show that the limit cannot have been passed.
  */
 #ifndef JOBQ_WORKER_COMMON_MEMORY_H
 #define JOBQ_WORKER_COMMON_MEMORY_H

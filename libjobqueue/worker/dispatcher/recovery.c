@@ -21,7 +21,7 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
     jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    inflight->is_in_running_list = true; /* assume that the job is running */
+    inflight->is_in_running_list = true; /* assume that its start was reported to the store */
     if (jobq__slot_has_delivery(child->slot, delivery->number))
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
@@ -49,7 +49,8 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
     /* A postponed job had finished, but a lock in the store kept its outcome from being written.
-     * The outcome has survived, while the error and the result are lost. */
+     * The outcome has survived, while the error and the result are lost. jobq__jobs_end moves the
+     * job from the prefetched list to the ended one. */
     if (state == JOBQ__DELIVERY_POSTPONED) {
         inflight->is_in_running_list = true;
         inflight->delay_ms = inflight->delivery->postponed.delay_ms;

@@ -15,7 +15,8 @@ extern const jobq__job_ops jobq__inline_job_ops;
 /* Reports how the handler has ended. Returns 0 or an error code. */
 int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
-/* Starts a thread that renews the job's lease, unless the job has a timeout or such a thread. */
+/* Starts a thread that renews the job's lease (its reservation), unless one is running. A job with
+ * a timeout gets no thread, because its lease already lasts beyond that timeout. */
 void jobq__inline_ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery);
 
 /* Returns NULL once the worker has finished. */

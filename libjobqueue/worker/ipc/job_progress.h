@@ -2,8 +2,8 @@
  *
  * Passes a running job's progress and current step from the child process that runs it to the
  * dispatcher, the process that stores them. They go through the child's slot of the shared memory.
- * `i` is the job's index among the slot's run entries, and `number` is its serial (delivery)
- * number.
+ * The slot has a "run entry" for each job that the child is running. `i` is the index of the job's
+ * entry, and `number` is the job's serial (delivery) number.
  */
 #ifndef JOBQ_WORKER_IPC_JOB_PROGRESS_H
 #define JOBQ_WORKER_IPC_JOB_PROGRESS_H

@@ -26,15 +26,15 @@ struct jobq__capture {
     const jobq__shared *shared; /* shared memory, which shows what each child is running */
     jobq__logger *logger;       /* owns the outputs */
 
-    jobq__stream *streams;
-    struct pollfd *polls;       /* the main wait: JOBQ__CALLER_FDS, streams, JOBQ__OUTPUTS */
+    jobq__stream *streams;      /* one per pipe */
+    struct pollfd *polls;       /* the master's own descriptors, then the streams and outputs */
     struct pollfd *child_polls; /* one per stream, to test which children's pipes are empty */
     size_t count;               /* of `streams`, including unused entries */
-    uint64_t next_sequence;     /* for the next new stream */
-    bool has_deferred;          /* some stream has text in `deferred` */
+    uint64_t next_sequence;     /* numbers the streams in the order of their creation */
+    bool has_deferred;          /* a job's result line is held back until its output is read */
     bool warned;                /* a failure to create pipes has been logged */
 
-    size_t chunk_size;       /* the bytes to read at once; fewer for a JSON log */
+    size_t chunk_size;       /* bytes per read; fewer for a JSON log, which enlarges each line */
     char chunk[JOBQ__CHUNK]; /* the buffer for read() */
 };
 

@@ -22,7 +22,7 @@ typedef struct {
     int64_t watchdog_resumes_ms; /* until then, it never counts as hung */
 } jobq__dispatcher_process;
 
-/* Starts the process. Returns 0 or JOBQ_EIO, and only in the master. */
+/* Starts the process. Returns 0 or JOBQ_EIO in the master, and never returns in the new process. */
 int jobq__dispatcher_fork(jobq__dispatcher_process *dispatcher, int64_t now_ms);
 /* If the process has exited, clears `pid` and sets restart_at_ms. Returns false if it has failed at
  * startup so often that the worker must give up. */

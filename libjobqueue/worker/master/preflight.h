@@ -8,10 +8,11 @@
 
 #include "worker/log/logger.h"
 
-/* Before the first fork: looks for connections that the application has open. With preload=auto,
- * they turn preloading off for this run. The reason is logged and written to
- * `reason_out`, which is otherwise empty. With preload=true, a database or subprocess connection
- * gives JOBQ_EUNSUPPORTED. */
+/* Call this before the first fork. Looks for the application's open connections, which children
+ * cannot share. If there are any:
+ * - With preload=auto, it turns preloading off for this run. The reason is logged and written to
+ *   `reason_out`, which is otherwise empty.
+ * - With preload=true, it returns JOBQ_EUNSUPPORTED for a database or subprocess connection. */
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size);
 /* Warns about the threads and connections that children will not have. */
 void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);

@@ -22,9 +22,11 @@ typedef struct {
     int exit_code; /* with which the command should eventually exit */
 } jobq__exit_decision;
 
-/* These log a failure, and set when the pool starts again, if at all. `code` is an exit code. */
+/* Call this when the pool's process has exited with `code`. Sets when the pool starts again, if at
+ * all, and logs the exit if it is a failure. */
 jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
                                       const jobq__pool_process *process, int code);
+/* The same for a known failure, such as a process that could not be started. Logs `cause`. */
 jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
                                       const char *cause, int code);
 

@@ -8,8 +8,9 @@
 
 #include <jobqueue/sys/pools.h>
 
-/* Call this before a worker starts. A worker that has the option rolling_restart but no supervisor
- * becomes one, and runs its own command as a single "unnamed" pool. Returns an error code, or:
+/* Call this before a worker starts. The option rolling_restart needs a supervisor. If there is
+ * none, this process becomes the supervisor, and starts the worker by running its own command line
+ * again. Returns an error code, or:
  * - JOBQ_POOLS_SELECTED: run the worker in this process.
  * - JOBQ_POOLS_ENDED: nothing is left to do, so exit with *code_out. */
 int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out);
