@@ -16,7 +16,10 @@ from ._runner import Callback, Runner
 
 
 class MiddlewareChain:
-    """The middleware and handler of one attempt. `runner` awaits for synchronous middleware."""
+    """The middleware and handler of one attempt.
+
+    `runner` runs an async handler to its end when a synchronous middleware calls it.
+    """
 
     def __init__(self, middleware: Sequence[Callback], handler: Callback, runner: Runner) -> None:
         self._middleware = middleware
@@ -36,6 +39,7 @@ class MiddlewareChain:
             inner_result = result
             return result
 
+        # call_next(job, payload) replaces the payload. The job cannot be replaced.
         def call_next(job: Job | None = None, new_payload: Any = payload) -> Any:
             if self._handler is None:
                 raise RuntimeError("call_next() cannot be called after the job has ended")

@@ -26,6 +26,7 @@ _SENTRY_STATUSES = {
 
 def outcome_of_exception(job: Job, error: BaseException, interrupt: int) -> tuple[int, int]:
     """Returns (outcome, delay_ms). `interrupt` is the INTERRUPT_* that the job received, or 0."""
+    # The job's payload does not fit the task's parameters, so a retry cannot help.
     if isinstance(error, PayloadError) and error._argument_mismatch:
         return _core.OUTCOME_UNDECODABLE, USE_BACKOFF
     if interrupt == _core.INTERRUPT_TIMEOUT and _is_caused_by_timeout(error):

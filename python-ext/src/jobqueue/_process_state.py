@@ -22,7 +22,7 @@ class ProcessState:
 
     def restore_signal_handlers(self) -> None:
         """Removes the signal handlers that a job or listener has installed."""
-        if not _core.has_signal_handlers(*self._signal_handlers):
+        if not _core.has_signal_handlers(*self._signal_handlers):  # some differ from those saved
             self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
 
     def save_directory(self) -> None:

@@ -32,6 +32,7 @@ def call_step(
     """Returns the Wait that pushes child jobs and collects their results.
 
     Its result is a list or dict, like `children`, or with `is_single` the only child's result.
+    The option `within` is the children's timeout. The others, such as `tries`, apply to the undo.
     """
     check_may_begin(job, name, options, "within", *(FUNCTION_OPTIONS if undo else ()))
     is_mapping = isinstance(children, Mapping)
@@ -49,6 +50,7 @@ def call_step(
     encoded_keys = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     options = dict(options)
     within = not_negative(options.pop("within", None))
+    # This Step has no function (None). It runs the undo, which can read the children's results.
     step: Step[Any] = Step(job, name, options, None, undo, is_async, decode_children=decode)
     undoable = step if undo else None
 
@@ -61,7 +63,7 @@ def call_step(
 
     def finish(outcome: Outcome) -> Any:
         if outcome.state == "failed":
-            Run.of(job).branches.note_failure(outcome.handle)
+            Run.of(job).branches.note_failure(outcome.handle)  # to learn if the handler catches it
             raise _child_failed(name, messages, outcome)
         results = decode(outcome.result)
         return results if is_mapping or is_single else list(results.values())

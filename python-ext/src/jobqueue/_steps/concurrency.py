@@ -50,7 +50,8 @@ def counted_as_running(job: Job) -> Iterator[None]:
 async def wait_before_raising(job: Job, error: BaseException) -> None:
     """Waits until a step's exception may be raised.
 
-    If the job is being undone, the other branches also get time to reach the step to reverse.
+    A failed job is "undone" by running its handler again up to a step that must be reversed, such
+    as the hotel's booking. In such a run, delay_in_step() gives other branches time to get there.
     """
     run = Run.of(job)
     with suppress(RuntimeError):  # the job has ended

@@ -43,6 +43,7 @@ def prepare_failure(
     """
     if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
         raise error
+    # An open transaction could lock the database in which the failure is about to be stored.
     if Transactions.active and not is_loop_running():
         Transactions.active.roll_back_failed_step()
 

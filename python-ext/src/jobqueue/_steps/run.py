@@ -72,9 +72,9 @@ async def _in_thread(number: int, call: Callable[[], R]) -> R:
 def begin_in_branch(job: Job, begin: Callable[..., R], *args: Any) -> R:
     """Returns begin(*args), the C library's call that begins a step of any kind.
 
-    The library must know whether the handler has caught the failure of an earlier step. Each
-    failure is therefore recorded with note_failure() when it is raised. An asyncio task that goes
-    on to another step must have caught it, which begin_step() tells the library.
+    When a user retries a job, a failed step runs again only if the handler had not caught its
+    exception. An asyncio task (a "branch") that goes on to another step must have caught those
+    that were raised in it. begin_step() reports them to the library.
     """
     Run.of(job).branches.begin_step(job)
     return begin(*args)

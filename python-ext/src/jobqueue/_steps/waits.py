@@ -92,7 +92,7 @@ def signal_step(
         fields, signal_index = reply
         outcome = outcome_or_suspend(names[0], fields)
         if outcome.state == "timed_out":
-            Run.of(job).branches.note_failure(outcome.handle)
+            Run.of(job).branches.note_failure(outcome.handle)  # to learn if the handler catches it
             raise SignalTimedOut(f"the {subject} did not arrive in time")
         return names[signal_index], conversion.decode(outcome.value)
 

@@ -21,6 +21,7 @@ from ._revocation import termination_signal
 def is_already_reported(info: JobInfo) -> bool:
     """Whether the job failed inside its handler, which leaves nothing to tell Celery."""
     if info.reason == "cancelled":
+        # A task that is revoked while it runs may still fail by itself.
         return _last_attempt(info).get("outcome") == "failed"
     return info.reason in ("failed_by_handler", "not_retryable")
 
@@ -29,6 +30,7 @@ def report_failure(task: Any, request: Any, info: JobInfo, error: BaseException 
     """Updates the result backend and sends Celery's signals. `request` is Celery's Request."""
     attempt = _last_attempt(info)
     if info.reason == "cancelled":
+        # Cancelling a waiting job also records a "stopped" attempt, but one without a duration.
         has_run = attempt.get("started") != attempt.get("ended")
         _report_revoked(task, request, terminated=has_run and attempt["outcome"] == "stopped")
         return

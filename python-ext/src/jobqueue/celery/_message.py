@@ -69,7 +69,8 @@ class Message(kombu.Message):
         super().__init__(body, job, **envelope, **options)
 
         # retry() gives the job a new message, and saves the number of runs so far as earlier_runs.
-        # Any other number means that this message has been delivered before.
+        # Any other number means that this message has been delivered before. `releases` counts the
+        # runs that put the job back in its queue without using an attempt.
         runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
         if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True

@@ -22,7 +22,7 @@ def register_application(worker: CeleryWorker, runs_beat: bool) -> None:
     `runs_beat` means that the worker takes the place of `celery beat`.
     """
     errors = list(_settings.find_errors(worker.app, worker.pool_cls, runs_beat))
-    errors += find_step_errors(worker.app)
+    errors += find_step_errors(worker.app)  # Celery's bootsteps
     if not errors and runs_beat:
         errors = _register_schedules(worker)
     if errors:

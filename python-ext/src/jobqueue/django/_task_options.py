@@ -59,7 +59,8 @@ def has_options(task: Any) -> bool:
 class TaskOptions:
     """The decorator's options, overridden by the task's entry in TASK_OPTIONS.
 
-    Raises ValueError or TypeError if one is invalid.
+    They are split into those for the task's schedule (such as `cron`), for each push (such as
+    `unique`) and for the worker's handler. Raises ValueError or TypeError if one is invalid.
     """
 
     def __init__(self, task: Any, overrides: dict[str, Any]) -> None:
@@ -70,7 +71,7 @@ class TaskOptions:
         self._signature = inspect.Signature(parameters[1:] if task.takes_context else parameters)
         self.schedule = {key: given.pop(key) for key in SCHEDULE_OPTIONS if key in given}
         self._push = DeclaredPush(task.module_path, self._signature, given)
-        self.handler = given
+        self.handler = given  # DeclaredPush has removed its options
         _core.validate_task(task.module_path, {}, self.handler)
         if self.schedule:
             _core.preview_schedule(self.schedule, datetime.now(UTC), 1)  # validates the options
@@ -85,4 +86,5 @@ class TaskOptions:
         for name, parameter in self._signature.parameters.items():
             if parameter.kind is parameter.VAR_KEYWORD:
                 arguments.update(arguments.pop(name, {}))
+        # The arguments are not encoded, so the lambda leaves a parameter's default as it is too.
         return self._push.for_call(arguments, lambda name, default: default, own)
