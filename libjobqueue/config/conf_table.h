@@ -31,12 +31,12 @@ typedef enum {
 typedef struct jobq__option {
     const char *name; /* snake_case */
     jobq__type type;
-    int scopes;                /* JOBQ_SCOPE_* */
+    int scopes;                /* where it is accepted, such as in a push: JOBQ_SCOPE_* */
     int category;              /* JOBQ_OPTION_* */
     size_t offset;             /* into jobq__settings */
     double min, max;           /* in the user's unit; for NAMES, max limits the list's length */
     const char *range;         /* description of the valid values, for help and errors */
-    const char *default_value; /* default value or NULL; for strings it is only displayed */
+    const char *default_value; /* may be NULL; a string's default is shown in help, but not set */
     /* The words that the option accepts, ending with NULL. A BOOL or INT option may have one such
      * word ("auto"), which is stored as -1. */
     const char *const *keywords;

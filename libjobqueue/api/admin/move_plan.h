@@ -13,14 +13,16 @@
 
 typedef struct {
     const char *id, *queue;
-    const char *group;       /* such as a customer; "" if it has none or is dead */
+    const char *group;       /* such as a customer; "" if the job has none or is dead */
     const char *refusal;     /* why it stays, or NULL */
     int64_t available_at_ms; /* its due time in the target queue */
     int64_t sequence;        /* orders the pushes of one millisecond */
     int64_t fence;   /* its delivery count, by which the store can tell that it has run since */
-    size_t position; /* the order of collection */
+    size_t position; /* its index before sorting, which breaks ties */
     bool is_dead, is_cancelled, has_unique_key;
-    bool has_group_state; /* the source queue's limits track it, even if `group` is "" */
+    /* The source queue's limits have the job in a group, which may be an internal one if `group` is
+     * "". Groups that the move leaves empty are deleted. */
+    bool has_group_state;
 } jobq__move_candidate;
 
 typedef struct {

@@ -4,7 +4,7 @@
  * "summary" in the history. With the option keep_done or track, the job itself is stored too.
  *
  * Call the two functions in order. Each returns 0, an error code, or JOBQ__REMOVAL_OUT_OF_TIME, in
- * which case a later call continues at its last argument.
+ * which case a later call continues from the position left in `cursor` or *before_ms.
  */
 #ifndef JOBQ_API_ADMIN_REMOVE_DONE_H
 #define JOBQ_API_ADMIN_REMOVE_DONE_H

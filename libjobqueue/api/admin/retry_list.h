@@ -13,11 +13,11 @@
 typedef struct {
     int64_t enqueued_at_ms, sequence; /* the latter orders the pushes of one millisecond */
     const char *id;
-    const char *required_ancestor; /* the id of a job whose retry must succeed first, or NULL */
+    const char *required_ancestor; /* the id of a (grand)parent job to retry first, or NULL */
     int *result_out;               /* receives the final `result`; may be NULL */
     int result;       /* 0, or the code with which the check or the store has refused the job */
     uint8_t state;    /* JOBQ_DEAD or JOBQ_DELAYED */
-    bool keeps_undos; /* as in jobq__retry_checker (retry_check.h) */
+    bool keeps_undos; /* even --fresh must keep its saga compensations (retry_check.h) */
 } jobq__retry_item;
 
 typedef struct {

@@ -13,7 +13,8 @@
  * that are only for display. Returns 0 or an error code. */
 int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                     const jobq_scan_options *options, bool is_for_action, jobq_scan **scan_out);
-/* If its time is used up, ends the scan after the current job rather than after its page. */
+/* Stops the scan if its time limit has passed. The scan itself checks that only between pages of
+ * jobs, so call this after slow work on one job. */
 void jobq__scan_check_budget(jobq_scan *scan);
 
 #endif

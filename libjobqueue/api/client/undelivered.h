@@ -14,6 +14,7 @@
 
 /* These four give the job up. They return 0, even if its lease was lost, or an error code. */
 
+/* Stores a disposition that the caller has chosen. */
 int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *decided,
                              jobq_outcome outcome);
 int jobq__undelivered_requeue(jobq__reservation *res);
@@ -22,9 +23,9 @@ int jobq__undelivered_reject(jobq__reservation *res, jobq__start_rejection *reje
 /* Makes the job wait until its concurrency or rate limits admit it. */
 int jobq__undelivered_block(jobq__reservation *res, const jobq__disposition *disposition);
 
-/* Makes a write that must precede the job's start: JOBQ_OP_FREE_KEY or JOBQ_OP_STARTED. It is sent
- * as a settlement, but the job stays reserved. Returns 1 if the job may proceed, 0 if its lease was
- * lost, or an error code. */
+/* Makes a write that must precede the job's start. JOBQ_OP_FREE_KEY releases its unique key, and
+ * JOBQ_OP_STARTED reports the start to its rate limit. The job stays reserved. Returns 1 if it may
+ * proceed, 0 if its lease was lost, or an error code. */
 int jobq__undelivered_prepare_start(jobq__reservation *res, uint8_t op);
 
 #endif

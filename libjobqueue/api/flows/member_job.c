@@ -46,6 +46,7 @@ int jobq__member_prepare(const jobq__store *store, jobq_message *message, const 
     int rc = check_options(message);
 
     if (rc == 0) {
+        /* A worker reads this flag to learn whether loading the application pushes jobs. */
         jobq__has_pushed = true;
         message->flow = link;
         rc = jobq__message_prepare(message, default_queue,

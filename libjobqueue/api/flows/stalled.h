@@ -9,7 +9,7 @@
 #include "core/workers.h"
 #include "orchestration/flows/format.h"
 
-/* Serves all flows that are stored with one queue. */
+/* The context of a check. It can be reused for all flows that are stored with the same queue. */
 typedef struct {
     jobq__txn *txn; /* a transaction on that queue, which provides memory and receives errors */
     const jobq_workers *workers;      /* the store's workers */

@@ -17,7 +17,7 @@ typedef struct {
     jobq_attribution attribution; /* who sets the rule, and why */
     bool is_pause;
     bool is_throttle; /* a pause that a handler has requested with throttle() */
-    int64_t ttl_ms;   /* of a pause that has an end */
+    int64_t ttl_ms;   /* how long a pause lasts; 0 means until it is resumed */
 } jobq__rule_change;
 
 /* Locks the queue and applies the change. Returns 1 if the stored rule was different, 0 if not, or

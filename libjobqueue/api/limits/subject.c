@@ -63,6 +63,7 @@ int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__s
     if (!!jobs.group + !!jobs.name + !!jobs.tag + !!jobs.arg > 1)
         return jobq__error_invalid("group",
                                    "select either a group, a job name, a tag or an argument");
+    /* Tags have the same format as queue names. */
     if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
         return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
 

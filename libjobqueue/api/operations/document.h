@@ -26,7 +26,7 @@ jobq_document *jobq__document_finish(jobq_document *contents);
 void jobq__document_clear(jobq_document *contents);
 
 /* Emits a job, including its payload, as a map under the key `name` (NULL outside a map).
- * `payload_error` is passed to jobq_info_data_fields, and may be NULL. */
+ * If `payload_error` is not NULL, that message is emitted instead of the payload. */
 void jobq__emit_job(const jobq_field_visitor *v, const char *name, const jobq_info *info,
                     const char *payload_error);
 

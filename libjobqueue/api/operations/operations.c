@@ -58,6 +58,8 @@ int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
      * null is the result only if the operation has emitted nothing. */
     jobq__emit_marker(&out, NULL,
                       operation->result == MANY ? JOBQ_FIELD_LIST_END : JOBQ_FIELD_NULL);
+
+    /* After an error, the document is kept only if it holds properties for the exception. */
     if (rc < 0 && !call.has_error_properties) {
         jobq__document_clear(&call.document);
         *document_out = NULL;

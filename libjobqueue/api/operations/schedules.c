@@ -5,6 +5,9 @@
  * The table at the end gives each method's name, function and parameters (table.h). A function
  * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
  * of jobq__emit_* is a key within a map, and NULL anywhere else.
+ *
+ * ONE marks a method that returns a single value or null, and MANY one that returns a list.
+ * TEXT(argument) expands to a string's pointer and length.
  */
 #include "api/operations/table.h"
 

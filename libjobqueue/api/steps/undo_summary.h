@@ -10,8 +10,9 @@
 
 #include "api/steps/list.h"
 
-/* Sets the summary's undo state, its pending undos, and the retries that they allow. The caller
- * must have filled summary->steps. Returns 0 or JOBQ_ENOMEM. */
+/* Sets how far the job's rollback has got, which undos may still have to run, and from which steps
+ * an operator may retry the job. The caller must have filled summary->steps. Returns 0 or
+ * JOBQ_ENOMEM. */
 int jobq__step_summary_add_undos(jobq_step_summary *summary, jobq__step_list *list);
 
 #endif

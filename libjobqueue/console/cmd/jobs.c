@@ -41,6 +41,7 @@ static int show_breakdown(jobq__cli *cli, const char *empty_notice, int empty_co
 static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const jobq__cli_args *parsed = &cli->parsed;
+    /* One job beyond the page is read, to find out whether there is a next page. */
     const jobq_scan_options options = {.after = parsed->after,
                                        .expected = (size_t)parsed->limit + 1,
                                        .omits_payloads = !parsed->json};
@@ -73,7 +74,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
                          result.next);
     if (!has_jobs)
         print_empty_page(cli, empty_notice);
-    if (result.has_read_history)
+    if (result.has_read_history) /* say how far back the history of done jobs goes */
         jobq__note_history_range(cli, parsed->filter.queue);
     return has_jobs ? JOBQ__EXIT_OK : empty_code;
 }

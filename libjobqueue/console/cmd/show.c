@@ -56,6 +56,7 @@ static int report_lookup_error(jobq__cli *cli)
     const bool is_unknown = jobq_error_code(jobq_error_last()) == JOBQ_ENOTFOUND;
     const int code = jobq__cli_fail(cli);
 
+    /* The job may be done and have left the history, so say how far back that goes. */
     if (is_unknown && !cli->parsed.raw)
         jobq__note_history_range(cli, /* queue */ NULL);
     return code;
@@ -83,7 +84,7 @@ int jobq__cmd_show(jobq__cli *cli)
 
     if (cli->parsed.raw && cli->parsed.json) {
         code = export_job(cli, id, info);
-    } else if (cli->parsed.raw && !cli->terminal.tty_out) {
+    } else if (cli->parsed.raw && !cli->terminal.tty_out) { /* no binary data on a terminal */
         print_raw(info);
     } else {
         jobq__job_print(cli, info);
