@@ -13,6 +13,7 @@ typedef struct {
     int64_t id;         /* 0: the queue has no row */
     int64_t claim;      /* the token; 0 = none */
     int64_t wake_at_ms; /* when the coordinator asked to run again; 0 = never */
+    /* What workers are told. Its due time also takes unprocessed job events into account. */
     jobq_queue_status status;
 } sqlite_queue_state;
 

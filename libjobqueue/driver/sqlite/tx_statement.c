@@ -34,8 +34,8 @@ static int build_done(jobq_tx_params *params, const jobq_settlement *done)
     return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count);
 }
 
-/* Sets params->statement from the one of `sql`, `push` and `done` that is given. Other drivers
- * qualify the table names in `sql`; SQLite needs no change. */
+/* Sets params->statement from the one of `push`, `done` and `sql` that is given. `sql` is a
+ * finished statement, in which other drivers qualify the table names. SQLite uses it as it is. */
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
 {
     (void)store;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Undoes selected writes to a memory store. The store cannot join the application's transaction, so
- * the test helpers label each push, and undo it when they see a rollback.
+ * Undoes selected writes to the in-memory database that applications use in their tests. It cannot
+ * join the application's transaction, so the test helpers label each push, and undo it when they
+ * see a rollback.
  *
  * While a label is set, triggers record the inverse SQL statement of each change in an undo log
  * (sql/queries/undo.sql). Undoing a label runs its statements, newest first.
@@ -17,7 +18,8 @@ static int run_script(sqlite_store *store, const char *script)
     return 0;
 }
 
-/* Runs the script that a query returns. *found_out is false if it returns no row. */
+/* Runs a query whose result is SQL text, and then runs that text. *found_out is false if the query
+ * returns no row. */
 static int run_script_from_query(sqlite_store *store, const char *query, sqlite_args args,
                                  bool *found_out)
 {
@@ -71,6 +73,7 @@ int jobq__sqlite_undo_writes(void *store, int64_t label)
     if (rc < 0)
         return rc;
     rc = ensure_log_and_clear_label(store);
+    /* The query deletes the label's newest statement from the log, and returns it. */
     while (rc == 0 && found)
         rc = run_script_from_query(store, SQL_UNDO_TAKE_LAST, ARGS(INTEGER(label)), &found);
     if (rc == 0)

@@ -20,8 +20,8 @@
 /* ---- in the application ---------------------------------------------------------------------- */
 
 /* Both functions replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. The
- * message's journal entry must have the job's id in `id`, and the store's time in `mark`, from
- * which the delay of a push counts. */
+ * driver that inserts the message must also set two fields of its jobq_journal_entry: `id` to the
+ * job's id, and `mark` to the store's time, from which the delay of a push counts. */
 int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
 /* Encodes the signal `name` for the job `id`. `token` is an idempotency key: of several signals
  * with the same token, the job receives only one. Pass 0 to have a random token generated. */

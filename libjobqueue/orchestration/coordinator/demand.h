@@ -17,10 +17,11 @@
 typedef struct {
     size_t fetched;    /* jobs reserved from the queue */
     size_t unadmitted; /* those of them that have not passed through the coordinator */
-    size_t to_block;   /* those of the unadmitted jobs that may not start */
-    /* How many blocked jobs to admit. If the queue has run out of ready jobs, this is enough for
-     * two more fetches. Otherwise it equals `unadmitted`, so that blocked jobs take turns with the
-     * jobs that need no admission, or it is 0 if every job of the queue needs one. */
+    size_t to_block;   /* those of the unadmitted jobs that need an admission after all */
+    /* How many blocked jobs to admit. The first case that applies decides:
+     * - The queue has run out of ready jobs: enough for two more fetches.
+     * - The whole queue has a limit: 0.
+     * - Otherwise `unadmitted`, so that blocked jobs take turns with jobs that have no limit. */
     size_t demand;
     /* The lowest priority that is worth admitting; 0 means any. Suppose that a full fetch ends with
      * a job of priority 5 that has no group. More like it may be ready, so an admitted job of
@@ -31,8 +32,9 @@ typedef struct {
 /* Call this after a successful fetch. Fills one element of `out` for each of its queues. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
 
-/* Whether a run of the coordinator (a "round") has work to do in a queue, given the status that the
- * fetch returned and the two values above. Another process may already be doing that work. */
+/* Whether a run of the coordinator (a "round") has work to do in a queue. `status` is from the
+ * fetch; `demand` and `min_priority` are from jobq__demand_measure. Another process may already be
+ * doing that work. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms);
 

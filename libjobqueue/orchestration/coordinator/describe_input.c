@@ -30,8 +30,8 @@ static jobq_slice find_flow_id(jobq_slice bytes)
     return jobq__slice(NULL, 0);
 }
 
-/* Limits count jobs by group, such as a customer. jobq__lane_group removes the internal suffix that
- * a group's name may have, and leaves other names unchanged. */
+/* A timer belongs to a schedule, a flow, or the limit of a group of jobs, such as a customer's.
+ * jobq__lane_group removes the internal suffix that a name may have. */
 static input_description describe_timer(jobq_kv stored)
 {
     jobq__timer timer;

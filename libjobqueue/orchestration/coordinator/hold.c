@@ -30,6 +30,8 @@ static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
     return jobq__group_is_paused(txn, rules, jobq__lane_group(record->group));
 }
 
+/* hold->lane is used only if the job has no group. Any other job returns to the lane that
+ * record->group already names (blocking.c). */
 static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *record,
                          jobq_slice selectors)
 {

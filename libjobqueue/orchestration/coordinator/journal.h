@@ -4,8 +4,9 @@
  * entries. The reader is the coordinator: the background work on limits, schedules and flows
  * (chains and batches), which handles one page in each transaction ("round").
  *
- * Entries of one kind, "arrivals", are paged separately. They say that jobs of a group, such as one
- * customer, have begun to wait for a limit.
+ * An "arrival" is an entry which says that jobs of a group, such as one customer, have begun to
+ * wait for a limit. Arrivals have their own pages, which are sorted by group. A stored cursor names
+ * the group at which the last round stopped, so that a busy group "a" cannot hide group "b".
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
@@ -16,8 +17,7 @@
  * (JOBQ_KV_MAX_KEYS). */
 enum { JOBQ__JOURNAL_PAGE = 500, JOBQ__ARRIVAL_PAGE = 500 };
 
-/* A stored cursor names the group at which the last round stopped reading arrivals. This adds it to
- * the transaction's next read. */
+/* Adds the cursor to the transaction's next read. */
 void jobq__journal_prefetch_cursor(jobq__txn *txn);
 /* `read` has the first page of arrivals. If that is full, replaces it by the page after the cursor,
  * so that all groups get a turn. */

@@ -2,9 +2,9 @@
  *
  * The results and errors ("outcomes") of child jobs, and the "report" that lists them all.
  *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue, and `txn` is a transaction on that queue.
+ * A job, the "parent", can start a batch of child jobs and wait for them. In identifiers, both
+ * `call` and `flow` mean that batch. Its state and counters (`summary`) are stored in the parent's
+ * queue, and `txn` is a transaction on that queue.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_CHILD_OUTCOMES_H
 #define JOBQ_ORCHESTRATION_FLOWS_CHILD_OUTCOMES_H

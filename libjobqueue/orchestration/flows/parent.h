@@ -2,10 +2,9 @@
  *
  * Wakes a job when the child jobs that it waits for have ended. See also doc/internals/steps.md.
  *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue (`home`), and `txn` is a transaction on that
- * queue.
+ * A job, the "parent", can start a batch of child jobs and wait for them. In identifiers, both
+ * `call` and `flow` mean that batch. Its state and counters (`summary`) are stored in the parent's
+ * queue (`home`).
  *
  * Parent and batch communicate through the parent's attachments, the key-value pairs that are
  * stored with a job:

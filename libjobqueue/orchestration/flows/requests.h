@@ -8,8 +8,8 @@
 
 #include "orchestration/flows/updater.h"
 
-/* Handles the event types from JOBQ__FLOW_EVENT_CHUNK to JOBQ__FLOW_EVENT_ADD (format/event.h).
- * The caller stores the changed flow. */
+/* Handles the events that report on the creation of a large flow, cancel a flow, or add a job to it
+ * (JOBQ__FLOW_EVENT_CHUNK to _ADD in format/event.h). The caller stores the changed flow. */
 void jobq__flow_apply_request(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                               const jobq__flow_event *event);
 

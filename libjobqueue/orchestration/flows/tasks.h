@@ -13,7 +13,8 @@
 void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject);
 /* Runs or defers all tasks, including those that are added meanwhile. */
 void jobq__tasks_run(jobq__flow_updater *updater);
-/* Returns the id of the flow that a timer would delete, or an absent slice. */
+/* One kind of task deletes a flow that has expired. If the timer holds such a task, returns the
+ * flow's id, and otherwise a NULL slice. */
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer);
 
 #endif

@@ -2,10 +2,9 @@
  *
  * Cancels child jobs for which no one waits any more. This is called "withdrawing" their batch.
  *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue (`home`), and `txn` is a transaction on that
- * queue.
+ * A job, the "parent", can start a batch of child jobs and wait for them. In identifiers, both
+ * `call` and `flow` mean that batch. Its state and counters (`summary`) are stored in the parent's
+ * queue (`home`), and `txn` is a transaction on that queue.
  *
  * Code that cancels or deletes a parent withdraws its batches at once. A parent can also end in
  * other ways, so a timer checks periodically whether it still waits.

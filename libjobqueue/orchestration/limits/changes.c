@@ -32,7 +32,8 @@ jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* Removes the pauses that have ended, and requests a round for the end of the others. */
+/* Removes the pauses that have ended from `rules`, the queue's list of limits and pauses. If a
+ * pause has an end in the future, requests a round for that time. */
 void jobq__limits_expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
 {
     const size_t count = rules->count;

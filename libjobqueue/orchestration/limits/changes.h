@@ -19,7 +19,8 @@ void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
  * something else. */
 jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry);
 
-/* Removes the pauses that have ended, and requests a round for the end of the others. */
+/* Removes the pauses that have ended from `rules`, the queue's list of limits and pauses. If a
+ * pause has an end in the future, requests a round for that time. */
 void jobq__limits_expire_pauses(jobq__txn *txn, jobq__shared_rules *rules);
 
 #endif

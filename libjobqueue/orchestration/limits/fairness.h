@@ -19,8 +19,9 @@ enum { JOBQ__MAX_LOOKAHEAD = 500 };
 /* Chooses as many jobs as the worker wants (round->demand) or fewer, and adds their admission to
  * the round's transaction. Updates `queue` and `groups` to match.
  *
- * A queue can have more groups than a round reads, so `groups` is complete only up to the place
- * `last_loaded`. This stops there, because an unread group might be next. */
+ * A queue can have more groups than a round reads. `last_loaded` is the position in the order of
+ * turns up to which `groups` is complete. Admission stops there, because an unread group might be
+ * next. */
 void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
                         size_t group_count, jobq__place last_loaded);
 

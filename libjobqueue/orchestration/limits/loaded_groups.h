@@ -11,7 +11,8 @@
  * - those that its timers and its entries of the journal (the queue's event log) mention;
  * - those whose turn is next, from the index keys that next_groups.h has read;
  * - those of the `overtaken` jobs, which must be blocked again in favour of more urgent ones;
- * - one page of all groups, while a scan is in progress.
+ * - the next page of a scan of all groups, for example after the limit for "customer-*" has
+ *   changed.
  *
  * A group's jobs wait in one or more lines, its "lanes". A lane's name starts with that of its
  * group.
@@ -27,8 +28,8 @@ typedef struct {
     size_t count;
 } jobq__loaded_groups;
 
-/* Also starts or advances the scan in `queue`. If memory runs out, `items` may be NULL, and the
- * transaction has the error. */
+/* Loads the groups listed above, and notes the scan's progress in `queue`. If memory runs out,
+ * `items` may be NULL, and the transaction has the error. */
 jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_state *queue,
                                       const jobq_kv_range *next_groups,
                                       const jobq_peek_range *overtaken);

@@ -59,6 +59,8 @@ static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *que
 
         if (!is_worth_reading(round, queue, list))
             continue;
+        /* A round cannot serve groups beyond the last key that it has read. One extra key shows how
+         * long other groups can be served before this list has its next turn. */
         list->page = jobq__wait_list_range(
             round->txn, list, 1 + (size_t)jobq__min(wanted, MAX_NEXT_GROUPS / list_count));
         jobq__txn_prefetch_range(round->txn, &list->page);
@@ -70,6 +72,7 @@ static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *que
 void jobq__next_groups_read(const jobq__round *round, jobq__queue_state *queue,
                             jobq_kv_range *next_groups)
 {
+    /* The worker's demand, reduced to what the queue's own limit and one commit allow. */
     const int64_t demand = jobq__queue_admissible(queue, round->demand);
     const size_t wanted = (size_t)jobq__min(demand + queue->lookahead, MAX_NEXT_GROUPS);
 

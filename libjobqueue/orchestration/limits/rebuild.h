@@ -9,9 +9,11 @@
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* Rebuilds the state of a group, or of the queue if group.p is NULL, if it cannot be decoded. The
- * queue's counts become the sums of its groups. A group forgets its ready and running jobs, and
- * assumes that it has waiting ones. Both forget the recent starts that count towards a rate. */
+/* Replaces the group's record if it cannot be decoded. A NULL slice selects the queue's record.
+ *
+ * - A group forgets its ready and running jobs, and assumes that it has waiting ones.
+ * - The queue's counts become the sums of its groups.
+ * - Both forget the recent starts that count towards a rate. */
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group);
 
 #endif

@@ -2,10 +2,10 @@
  *
  * Takes back the permission to run from jobs that no worker has fetched yet.
  *
- * A job under a concurrency or rate limit is "blocked" in a waiting line, its "lane", until it
- * is "admitted". It is then ready, and occupies a slot of its limit. It must be blocked again if
- * the limit is lowered, or if more urgent jobs keep it from starting. The changes take effect
- * when the transaction `txn` commits.
+ * A job under a concurrency or rate limit is "blocked" in a waiting line, its "lane", until it is
+ * "admitted". It is then ready, and occupies a slot of its limit. It must be blocked again if the
+ * limit is lowered, or if it would waste that slot while workers are busy with jobs of a higher
+ * priority. The changes take effect when the transaction `txn` commits.
  *
  * A group is a set of jobs that share limits, such as one customer's. In an "ordered" group,
  * jobs run strictly in sequence.

@@ -17,7 +17,8 @@
 enum { JOBQ__ASIDE_PAGE = 100 };
 
 /* Sets the input aside if it has failed, that is, if input->problem has an error message. If a
- * retried input has succeeded, deletes its stored copy. `position` is its index in the round. */
+ * retried input has succeeded, deletes its stored copy. `position`, the input's index in the round,
+ * makes its key unique. */
 void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position);
 
 bool jobq__aside_has_inputs(jobq__txn *txn);

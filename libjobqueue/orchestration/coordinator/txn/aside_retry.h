@@ -7,8 +7,9 @@
  * events such as "job 7 is done". An input that fails is "set aside" in a dead-letter area
  * (aside.h).
  *
- * When the retry is due, a "retry round" takes a page of those inputs instead of new ones. An
- * "ordinary round" always follows it, so that new inputs do not starve.
+ * When the retry is due, a "retry round" takes a page of those inputs instead of new ones. It does
+ * not schedule the next retry. Only an "ordinary round", which takes new inputs, does that, so new
+ * inputs cannot starve.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_RETRY_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_RETRY_H

@@ -2,8 +2,9 @@
  *
  * Sequence numbers for the messages between two queues, by which the receiver ignores duplicates.
  *
- * If queue A sends to queue B (outbox.h), each keeps a counter in its key-value map: A under the
- * key (LAST_SENT, B), and B under (LAST_RECEIVED, A). Errors are recorded in the transaction.
+ * If queue A sends to queue B (outbox.h), each keeps the highest number in its key-value map: A
+ * under the `key` (LAST_SENT, B), and B under (LAST_RECEIVED, A). B also keeps the gaps: after the
+ * messages 1, 2 and 5, it still accepts 3 and 4. Errors are recorded in the transaction.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_SEQUENCE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_SEQUENCE_H

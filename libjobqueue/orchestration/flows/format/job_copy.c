@@ -4,9 +4,10 @@
  * "erase all jobs tagged customer:7" must match these too, even if the job itself is gone.
  *
  * - A "node" record has a whole job that has not been enqueued yet.
- * - A job's result comes with a description of the job: its name, tags and arguments, encoded
- *   like a whole job. The flow's first failed job, and the parent job that waits for the flow,
- *   are described in the same format.
+ * - A result record has a description of its job: the name, tags and arguments, encoded like a
+ *   whole job.
+ * - The flow's first failed job, and the parent job that waits for the flow, have such a
+ *   description too. Their records therefore have the format of a result.
  *
  * A record's key consists of one byte, the flow's UUID, and a byte for the kind of record
  * (keys.h).
@@ -19,6 +20,7 @@
 #include "driver/queue_tag.h"
 #include "util/error.h"
 
+/* Returns when the flow was created. The UUID in the key contains that time. */
 static int64_t flow_time_of_data_key(const char *key)
 {
     char flow[JOBQ_FLOW_ID_SIZE] = JOBQ__FLOW_ID_PREFIX;

@@ -4,9 +4,10 @@
  * "erase all jobs tagged customer:7" must match these too, even if the job itself is gone.
  *
  * - A "node" record has a whole job that has not been enqueued yet.
- * - A job's result comes with a description of the job: its name, tags and arguments, encoded
- *   like a whole job. The flow's first failed job, and the parent job that waits for the flow,
- *   are described in the same format.
+ * - A result record has a description of its job: the name, tags and arguments, encoded like a
+ *   whole job.
+ * - The flow's first failed job, and the parent job that waits for the flow, have such a
+ *   description too. Their records therefore have the format of a result.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_JOB_COPY_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_JOB_COPY_H
