@@ -1,9 +1,12 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Declares the types of the extension in a PHP that lacks it, when the first one is needed. With a class map in
-// composer.json, an application that has two of the packages would get a warning for each type. With an autoload
-// function of our own, PHPStan would prefer these declarations to the documented stubs.
+// Declares the types of the extension in a PHP that lacks it, when the first one is needed. tools/gen-polyfill.php
+// fills in their names as the arguments at the end of this file.
+//
+// The types get a Composer ClassLoader of their own, because the simpler ways have drawbacks:
+// - With a class map in composer.json, an application with two jobqueue packages would get a warning for each type.
+// - With a plain autoload function, PHPStan would prefer these declarations to the documented stubs.
 
 (static function (string ...$types): void {
     if (interface_exists('JobQueue\ExceptionInterface', autoload: false)) {

@@ -36,7 +36,8 @@ final class ConfiguredLimits
     }
 
     /**
-     * Call it only for a queue that the worker serves. Other queues may belong to another application.
+     * Removes the queue's limits that have $note and are not in $configured. Call it only for a queue that the worker
+     * serves, because other queues may belong to another application.
      *
      * @param array<array{group?: ?string, name?: ?string, tag?: ?string, arg?: ?string}> $configured for this queue
      */

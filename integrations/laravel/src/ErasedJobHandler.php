@@ -28,6 +28,7 @@ final class ErasedJobHandler extends CallQueuedHandler
     {
         $envelope = Payload::envelopeOf($job) ?? '{}';
         $fields = json_decode($envelope, true);
+        // Only a job object can have a batch or a lock. If Laravel has failed the job, it has dealt with both already.
         if (
             !isset($fields['data']['commandName']) ||
             ($job->state === State::Dead && DeadJob::wasFailedByLaravel($job))

@@ -27,8 +27,8 @@ final class ErasureFilter
     public function __construct(public readonly array $criteria, private readonly Eraser $eraser)
     {
         $this->scratch = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
-        // The scratch store has to look inside chains as the real one does. It must not touch failed_jobs, so the first
-        // callback only reports 0 deleted jobs and no problem.
+        // An erasure calls two callbacks. The first would delete rows of failed_jobs, so here it only reports 0 rows
+        // and no problem. The second lists the chained jobs inside a payload, so that they are tested too.
         QueueInternals::setEraser(
             $this->scratch,
             Eraser::FRAMEWORK,
@@ -44,6 +44,7 @@ final class ErasureFilter
      */
     public function matches(?string $queue, string|array $envelope, string $exception = ''): bool
     {
+        // The copy is pushed without its queue, so that criterion is tested here. An unknown queue passes.
         if ($queue !== null && ($this->criteria['queue'] ?? $queue) !== $queue) {
             return false;
         }

@@ -46,8 +46,8 @@ final class InPlaceSteps extends Base
         }
         unset(self::$running[$job]);
 
-        // hasFailed() is also true if a worker has failed the job because an exception used its last try, and that
-        // reverses nothing. It proves a call of fail() only if there was no exception or no worker.
+        // hasFailed() has two causes: the job has called fail(), or a worker has failed it for an exception on its last
+        // try. The second is ruled out if there was no exception, or no worker (SyncJob and FakeJob).
         $hasCalledFail = $job->hasFailed() && (!$error || $job instanceof SyncJob || $job instanceof FakeJob);
         if ($hasCalledFail || $error instanceof StepException) {
             try {
@@ -78,6 +78,7 @@ final class InPlaceSteps extends Base
     {
         $results = $errors = [];
         foreach ($jobs as $key => $job) {
+            // A child can also be given by its name, but then there is no object to run here.
             if (!is_object($job)) {
                 throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
             }

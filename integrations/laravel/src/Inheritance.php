@@ -33,14 +33,15 @@ final class Inheritance
                 $arguments,
                 $native->context['$origin'] ?? null,
             ),
-            // In the chain [A, a batch, B], each job of the batch carries what B inherits from A.
+            // In the chain [A, a batch, B], the batch's last job dispatches B. Each job of the batch therefore carries
+            // what B inherits from A.
             'afterBatch' => $job->payload()[JobOptions::CHAIN_FIELD] ?? null,
         ];
     }
 
     /**
-     * Adds the inherited tags, except for that of a batch and those of a kind that the job has itself. For example, a
-     * job with User:43 does not inherit User:42.
+     * Adds the inherited tags to a job's own. It skips a tag that names a batch, and any tag of a kind that the job has
+     * itself: a job with User:43 does not inherit User:42.
      */
     public static function mergeTags(array $own, array $inherited): array
     {

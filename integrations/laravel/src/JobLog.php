@@ -57,8 +57,8 @@ final class JobLog
             return;
         }
 
-        // Records that pass through a buffering or custom handler are normally not copied, because it might redact
-        // them. An application allows that for the default channel by listing it in `job_log_channels`.
+        // A buffering or custom handler might redact a record later, and a copy would reveal the original. Such records
+        // are therefore copied only from the default channel, and only if `job_log_channels` lists it explicitly.
         $isDefault = $name === config('logging.default');
         $isListed = in_array($name, (array) config('jobqueue.job_log_channels'), true);
         JobLogHandler::addTo($logger, $this->jobOf(...), copiesForwarded: $isDefault && $isListed);

@@ -9,7 +9,8 @@ use Illuminate\Queue\Console\ListFailedCommand as Base;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * queue:failed for the `jobqueue` failed-job driver. Laravel's command holds all payloads in memory at once.
+ * queue:failed for the `jobqueue` failed-job driver. It reduces each job to its line of output as soon as it is read,
+ * whereas Laravel's command holds all payloads in memory at once.
  *
  * @internal
  */

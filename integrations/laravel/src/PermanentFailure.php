@@ -58,7 +58,8 @@ final class PermanentFailure
             } elseif ($masked) {
                 $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
             }
-            // failed() or a listener may retry this job. The driver must then know that it may not be dead yet.
+            // failed() or a listener may retry this job before the store has recorded its failure. The queue driver
+            // recognizes that case by this id.
             $this->driver->failingId = $this->native->id;
             $laravelFail();
         } finally {
@@ -70,8 +71,8 @@ final class PermanentFailure
     }
 
     /**
-     * Whether the job must also stay in the store: a cancelled job has no other record, and the driver FailedJobTable
-     * keeps every job there for its history. The driver is known once record() has begun.
+     * Whether the job must also stay in the store. A cancelled job has no other record, and the failed-job driver
+     * FailedJobTable keeps every job there for its history. Call this only once record() has begun.
      */
     public function keepsJobInStore(): bool
     {
@@ -100,6 +101,7 @@ final class PermanentFailure
             return;
         }
         $last = last($info->history);
+        // A manual retry resets the counters but keeps the history, whose last entry may then be out of date.
         if (
             $info->failures + $info->crashes === 0 ||
             !in_array($last['outcome'] ?? null, ['timed_out', 'crashed', 'exited', 'lease_lost'], true)

@@ -60,9 +60,9 @@ final class PoolFactory
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,
                     ),
-                    // If the whole worker is killed, only attempts whose start was stored count. Storing the start of
-                    // the last allowed attempt keeps a job with --tries=1 from running twice. A job with its own tries
-                    // overrides this number.
+                    // From this attempt on, the worker records each start in the store before it runs the job.
+                    // Otherwise, killing the whole worker could leave the attempt uncounted, and a job with --tries=1
+                    // would run twice. A job with its own tries overrides this number.
                     'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
                     // --max-jobs and --max-time apply to the pool as a whole.
                     'recycleJobs' => max((int) $options->maxJobs, 0),

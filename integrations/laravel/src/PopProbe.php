@@ -8,9 +8,11 @@ namespace JobQueue\Laravel;
 use Illuminate\Queue\NullQueue;
 
 /**
- * A fake queue connection that PoolWorker passes to Laravel's Worker::getNextJob(). That call raises Laravel's events
- * and pops only from queues that are not paused, so $popped shows whether a job may start. The real job comes from the
- * extension. Laravel has no public call for that, and the events and the check for pauses differ between its versions.
+ * A fake queue connection with which PoolWorker asks Laravel whether a job may start. The job itself comes from the
+ * extension.
+ *
+ * Laravel has no public method for that question, and its checks differ between versions. PoolWorker therefore passes
+ * this object to Worker::getNextJob(), which raises Laravel's events and pops only from queues that are not paused.
  *
  * @internal
  */

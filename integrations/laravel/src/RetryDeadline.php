@@ -38,6 +38,8 @@ final class RetryDeadline
     /** Returns the Unix time that applies, given the one in the payload, or null if there is no deadline any more. */
     public function current(mixed $deadline): mixed
     {
+        // deliveriesBeforeRetry() is how often workers had taken the job when an operator last retried it, or 0 without
+        // such a retry. Each retry thus gets a deadline of its own.
         $key = "jobqueue:retry-until:{$this->native->id}:{$this->job->deliveriesBeforeRetry()}";
         if (!$this->isStale($deadline, $key)) {
             return $deadline;
@@ -83,8 +85,9 @@ final class RetryDeadline
             return false;
         }
 
-        // The first test misses a job that was cancelled before any worker took it, and then retried. Detecting that
-        // costs a query, so it is done only once the deadline has passed.
+        // deliveriesBeforeRetry() is also 0 for a job that was cancelled before any worker took it, and then retried.
+        // Detecting that costs a query, so it is done only once the deadline has passed. A cached deadline shows that
+        // an earlier run has detected it.
         return $this->container->make('cache.store')->has($cacheKey) || $this->wasCancelledWhileWaiting();
     }
 

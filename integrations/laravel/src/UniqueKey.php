@@ -14,8 +14,11 @@ use Illuminate\Support\Arr;
 /**
  * Computes the key that duplicates of a job share, for the attributes Unique and Debounce.
  *
- * Besides the job's class, uniqueId() and group, the key includes the recipient and channel, because Laravel queues a
- * separate job for each, and the tenant, because tenants can have the same uniqueId().
+ * The key consists of:
+ *
+ * - the job's class, its uniqueId() and its group (a label such as "customer-7");
+ * - the recipient and channel, or a listener's method, because Laravel queues a separate job for each;
+ * - the tenant, because tenants can have the same uniqueId().
  *
  * @internal
  */

@@ -33,7 +33,8 @@ final class EarlierAttempts
      */
     public static function withRetryStamps(Envelope $envelope, Job $job, ?JobInfo $info, ?\Throwable $abort): Envelope
     {
-        // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it.
+        // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it. Crashes
+        // (MessageCrashedException) have a counter of their own, so they need no correction.
         $retries = $job->failures - ($abort instanceof AttemptAbortedException ? 1 : 0);
         // `fence` counts all deliveries, whereas a manual retry of a failed job resets `deliveries` and `failures`. The
         // message then gets all of its retries again, so the count in its stored envelope is ignored.
@@ -73,6 +74,7 @@ final class EarlierAttempts
         // replace the job's last error, however. If the two classes differ, Messenger has already seen this abort.
         $wasReported = $class !== ($last['class'] ?? null);
         $message = match (true) {
+            // Without failures, an abort in the history dates from before a manual retry.
             $job->failures === 0, $wasReported => null,
             $outcome === 'timed_out' => AttemptAbortedException::TIMED_OUT,
             $outcome === 'exited' => 'The handler ended its process, for example with exit().',

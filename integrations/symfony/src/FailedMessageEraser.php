@@ -107,7 +107,7 @@ final class FailedMessageEraser
 
     /**
      * Returns whether the message matches the filter. Only the library can evaluate a filter, so the message is briefly
-     * pushed to $scratch, an empty store in memory.
+     * pushed to $scratch, an empty store in memory. describeChild() serves here to encode it without sending it.
      *
      * @param array<string, string> $filter
      */

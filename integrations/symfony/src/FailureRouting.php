@@ -11,9 +11,13 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 /**
  * Knows where the messages of each transport go when they fail for good (Messenger's setting failure_transport).
  *
- * A failure transport works in one of two ways. One of another kind, such as Doctrine's, stores a copy of each failed
- * message. One of jobqueue normally stores nothing: the message stays in its queue as a "dead" job, which the failure
- * transport lists.
+ * What happens depends on the kind of the failure transport:
+ *
+ * - A jobqueue transport normally stores nothing. The message stays in its queue as a "dead" job, which the failure
+ *   transport only lists.
+ * - Any other transport, such as Doctrine's, stores a copy of the message.
+ *
+ * A Transport's `location` identifies the store that holds its jobs, and `storeKey` its connection to that store.
  *
  * @internal
  */

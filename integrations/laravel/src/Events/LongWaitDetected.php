@@ -6,8 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Events;
 
 /**
- * The oldest ready job of a queue has waited longer than the setting `long_wait`. It repeats after five times that
- * duration.
+ * The oldest ready job of a queue has waited longer than the setting `long_wait`. If the queue stays behind, the event
+ * is raised again after five times `long_wait`.
  */
 final class LongWaitDetected
 {

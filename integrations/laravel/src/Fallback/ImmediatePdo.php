@@ -6,8 +6,10 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Fallback;
 
 /**
- * Takes SQLite's write lock when a transaction begins. One that reads first would fail with "database is locked"
- * instead of waiting for another writer. Laravel applies its setting transaction_mode only since PHP 8.4.
+ * The connection to the SQLite file that holds the jobs when a developer's PHP lacks the extension.
+ *
+ * It takes the write lock when a transaction begins. A transaction that reads first would fail with "database is
+ * locked" instead of waiting for another writer. Laravel applies its setting transaction_mode only since PHP 8.4.
  *
  * @internal
  */
