@@ -12,7 +12,7 @@ typedef struct jobq__cli_option {
     const char *placeholder; /* for the value in the help; NULL for a flag */
     const char *description; /* NULL hides the option from the help */
     const char *commands;    /* that accept it, separated by spaces; NULL for all */
-    size_t offset;           /* in jobq__cli_args */
+    size_t offset;           /* of the field in cli->parsed that receives the value */
     /* Validates a value and stores it in cli->parsed. Returns 0, or prints an error and returns the
      * exit code. */
     int (*set)(jobq__cli *cli, const struct jobq__cli_option *option, const char *value);

@@ -64,7 +64,8 @@ void jobq__screen_close(const jobq__screen *screen)
     pthread_sigmask(SIG_SETMASK, &screen->saved_mask, NULL);
 }
 
-/* Up and down arrive as the escape sequences ESC [ A and ESC [ B, and act like k and j. */
+/* Up and down arrive as ESC [ A and ESC [ B (or with O in place of the bracket), and act like k and
+ * j. Any other last byte becomes a space. */
 static char arrow_to_key(char last_byte)
 {
     if (last_byte == 'A')

@@ -11,7 +11,7 @@
 typedef struct {
     jobq__backlog_count count;
     bool is_counting;             /* more pages of jobs remain to be counted */
-    bool was_empty;               /* the store has a recent sample of 0 */
+    bool was_empty;               /* the last stored sample is 0, so another 0 is not written */
     int64_t started_ms, store_ms; /* the start, on the monotonic clock and on the store's */
     int64_t spent_us;             /* the time spent counting so far */
 } jobq__backlog_sample;

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Running totals of the history of completed jobs (history.h), per queue and day. Whoever changes a
- * chunk, a stored batch of such jobs, also writes one of the entries below to the activity log.
+ * Running totals of the history of completed jobs (history.h), per queue and day. They count its
+ * jobs and bytes, so that its size is known without reading it.
  *
- * `max_mb_text` is the worker's option `history_size` in decimal. The entries borrow it.
+ * The history is stored in chunks of jobs. Whoever changes a chunk also writes one of the entries
+ * below to the store's table of time series (activity_log.h), which adds it to that day's totals.
+ *
+ * `max_mb_text` is the worker's option `history_size` in decimal. It is stored so that readers can
+ * show the limit. The entries borrow the string.
  */
 #ifndef JOBQ_CORE_HISTORY_TOTALS_H
 #define JOBQ_CORE_HISTORY_TOTALS_H

@@ -14,7 +14,8 @@ int jobq__cli_out_of_memory(const jobq__cli *cli);
 /* Print "error: ..." or "note: ..." to stderr. --quiet suppresses notes. */
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Prints a line. A quoted command such as "jobqueue migrate" gets the name of the host program. */
+/* Prints a line. In a quoted command such as "jobqueue migrate", it replaces "jobqueue" with
+ * cli->program, the name by which the user runs this command line. */
 void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text);
 /* Returns 0 if --force is given, or if there is a terminal on which to ask for confirmation.
  * Otherwise it reports a usage error that begins with `effect`, such as "clear deletes jobs". */

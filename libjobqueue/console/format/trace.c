@@ -52,6 +52,8 @@ static const char *skip_library_frame(const char *line)
     return NULL;
 }
 
+/* Each line that replaces frames names the option that shows the full trace. That is --raw only on
+ * a terminal, because "show --raw" writes just the payload to a pipe or file. */
 const char *jobq__trace_fold(jobq__cli *cli, const char *trace)
 {
     jobq__buf out = {0};

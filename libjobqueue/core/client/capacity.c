@@ -22,7 +22,8 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_capacity(queue->store, &params));
 }
 
-/* Sets and returns JOBQ_EFULL. `capacity` is 0 if it could not be read. */
+/* Sets and returns JOBQ_EFULL. The error carries `capacity`, which is 0 if it could not be read,
+ * for jobq_error_native to return. */
 static int fail_full(jobq_slice name, int64_t capacity)
 {
     char limit[48] = "";

@@ -12,7 +12,7 @@
 /* Initialises `op`, and fails it unless the connection leads to the store's database. On SQLite,
  * this also sets a savepoint, takes the write lock and creates a missing schema. */
 void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection);
-/* The same, but checks the database even if the connection has passed before. */
+/* The same, but checks the database even if an earlier operation has already done so. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection);
 /* Repeats that check during an operation. */
 void jobq__view_verify_database(jobq__view_op *op);
@@ -20,7 +20,8 @@ void jobq__view_verify_database(jobq__view_op *op);
  * failed is rolled back. */
 int jobq__view_end(jobq__view_op *op);
 
-/* Writes through the store's own connection instead, outside the application's transaction. */
+/* Writes key-value data on the connection of the view's parent, the handle on which using() was
+ * called. The rows then do not stay locked until the application commits. */
 int jobq__view_commit_through_parent(const jobq__view_connection *connection,
                                      jobq_kv_commit *commit);
 

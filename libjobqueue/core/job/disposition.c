@@ -11,8 +11,9 @@ static int64_t max_ms(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-/* Makes the job dead. Its retention, keep_dead, is extended to what the options idempotent_for and
- * track require, unless it is 0 (forever). */
+/* Makes the job dead. It is kept for keep_dead_ms, where 0 means forever. That time is extended if
+ * the job is needed for longer: to detect a repeated push of its id (dedup_ms), or because its
+ * producer wants to read the outcome (tracked). */
 void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DEAD;
@@ -25,6 +26,7 @@ void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__di
                               max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
+/* Returns how long to keep a job that is cancelled while it waits, by the same rule. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms)
 {
     jobq__policy policy = {.keep_dead_ms = keep_dead_ms};
@@ -40,7 +42,8 @@ bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *sett
 {
     if (outcome == JOBQ_OUTCOME_UNSTARTED)
         return false;
-    /* A completed job needs an entry only if it is kept with its details. */
+    /* A completed job needs an entry only if more than its id (a tombstone) is kept. A run that has
+     * timed out can complete its job too, if a framework has handled the timeout itself. */
     if (outcome == JOBQ_OUTCOME_DONE ||
         (outcome == JOBQ_OUTCOME_TIMED_OUT && settlement->op == JOBQ_OP_DONE))
         return settlement->keep_ms > 0 && !settlement->keep_tombstone;

@@ -18,7 +18,9 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 /* Borrows the store from the job's owner, and empties job->scratch. Returns 0 or an error code. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
 
-/* Gives the store back, and returns `rc`, the result of the operation. See ops->release_store. */
+/* Gives the store back, and returns `rc`, the result of the operation. `for_done` tells the owner
+ * that the handler has asked for SQL that completes the job in the application's transaction, so
+ * the job may disappear from the store. */
 int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
 
 /* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */

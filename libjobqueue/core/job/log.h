@@ -24,7 +24,7 @@ typedef struct {
 } jobq__log_ring;
 
 /* Copies the last lines to `out`, into which the result points. The result is empty if `ring` is
- * NULL or if the writer has overtaken the copy. */
+ * NULL or if the writer has overwritten the lines while they were being copied. */
 jobq__job_log jobq__log_ring_read(const jobq__log_ring *ring, char out[JOBQ__JOB_LOG_MAX]);
 
 #endif

@@ -5,8 +5,8 @@
  * postponed without using a try. It becomes dead once it has waited for unknown_handler_timeout.
  *
  * That timeout is paused while another live worker has the handler. Two of the job's counters
- * measure it: snoozed_since_ms is when it last began to run, or 0 while it is paused, and
- * snoozed_for_ms is the time that had elapsed before.
+ * measure it: snoozed_since_ms is when the timeout was last started or resumed, or 0 while it is
+ * paused, and snoozed_for_ms is how much of it had elapsed before.
  */
 #include "core/job/backoff.h"
 #include "core/job/retry.h"

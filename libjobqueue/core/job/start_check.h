@@ -18,8 +18,9 @@ enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
  * is RUN, sets *reason_out. */
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out);
-/* Builds the disposition of a job that jobq__retry_may_start has refused with `start` and `reason`.
- * A dropped job is retained only if it is tracked or has a deduplication window. */
+/* Decides what to store for a job that jobq__retry_may_start has refused with `start` and `reason`.
+ * A dropped job is retained only if its producer wants to read the outcome (the option track), or
+ * to detect a repeated push of its id. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 
@@ -30,8 +31,10 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 
 /* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
  * requeued without using a try, unless their start was stored. A job with one try could thus run
- * twice. The extra write is made for the final attempt, from the attempt record_starts_from on, and
- * if a worker has already died while holding the job. */
+ * twice. The extra write is made in three cases:
+ *  - This is the last attempt that `tries` or `max_crashes` allows.
+ *  - The number of this run is at least policy->record_starts_from.
+ *  - A worker has already died while holding the job. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 #endif

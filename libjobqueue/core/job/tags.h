@@ -16,9 +16,9 @@ enum { JOBQ__TAG_LIST_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
 
 typedef struct {
     jobq_slice tags;
-    /* If set, a job that has "customer:43" does not inherit "customer:42", a tag of the same kind.
-     * This suits a flow, whose jobs can belong to different customers. A child job always belongs
-     * to its parent's customer too. */
+    /* The kind of a tag is the part up to its last colon. If this is set, a job that has
+     * "customer:43" does not inherit "customer:42". That suits a flow, whose jobs can belong to
+     * different customers. A child job always belongs to its parent's customer too. */
     bool own_kind_wins;
 } jobq__inherited_tags;
 

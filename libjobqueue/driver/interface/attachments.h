@@ -24,9 +24,10 @@ typedef struct {
     const jobq_kv *writes; /* distinct keys; an absent value deletes the key */
     size_t write_count;
     bool only_new; /* write nothing if one of the keys exists */
-    bool no_wait;  /* as in jobq_kv_commit, for the job's row */
-    /* With a lease: the key that the job awaits from now on, unless that key exists. Absent = none.
-     * A later write of this key ends the wait; see jobq_settlement.awaits. */
+    bool no_wait;  /* fail with JOBQ_EBUSY if the job's row stays locked */
+    /* Only with `worker`: the key, such as a signal's, for which the job begins to wait unless it
+     * exists already. Absent = none. A later write of this key wakes the job; see
+     * jobq_settlement.awaits. */
     jobq_slice awaited;
     bool read; /* return all attachments */
     jobq_batch *out;

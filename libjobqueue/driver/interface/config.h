@@ -22,12 +22,12 @@ typedef struct {
     int64_t read_timeout_ms;
     /* Driver-specific options (see jobq_driver.options). NULL selects the default. */
     int64_t connect_timeout_ms;
-    const char *synchronous;
+    const char *synchronous;         /* SQLite: PRAGMA synchronous */
     const char *prefix, *schema;     /* key prefix; SQL schema of the tables */
     const char *ca, *cert, *key;     /* files in PEM form, NULL = none */
     bool verify;                     /* verify the server's TLS certificate and host name */
     bool verify_explicit;            /* `verify` was set by the user and is not just the default */
-    bool listen;                     /* false: use no session state and poll instead */
+    bool listen;                     /* PostgreSQL: false = poll, with no LISTEN or session state */
     const jobq_driver_option *extra; /* client library options, in DSN order */
     size_t extra_count;
 } jobq_driver_config;

@@ -29,9 +29,9 @@ typedef struct {
     jobq_batch *out;
 
     /* Output: */
-    jobq_pause *pauses;      /* unexpired pauses, allocated in the batch */
+    jobq_pause *pauses;      /* unexpired pauses, allocated in `out` */
     int64_t generation;      /* grows with each restart request; 0 = there was none */
-    int64_t control_version; /* see jobq_exchange */
+    int64_t control_version; /* changes with each pause, resume, restart and cancel request */
     int64_t now_ms;
 } jobq_control;
 

@@ -14,13 +14,15 @@ typedef struct jobq_finding_record {
     struct jobq_finding_record *next;
     int severity;
     /* A stable name such as "durability", a description, and the remedy or NULL. The strings are
-     * static or allocated in the batch. */
+     * static or allocated in jobq_diagnose_params.out. */
     const char *check, *text, *advice;
 } jobq_finding_record;
 
 typedef struct {
     jobq_batch *out;
-    bool eviction_only; /* a quick check of only that; needs JOBQ_FEATURE_EVICTION */
+    /* Check only whether the store may delete jobs when its memory is full, as Redis can. This
+     * requires a driver with JOBQ_FEATURE_EVICTION. */
+    bool eviction_only;
 
     /* Output; append with jobq__add_finding (driver/common.h): */
     jobq_finding_record *findings, *last;

@@ -15,7 +15,7 @@
 /* The flags that the coordinator stores for a queue. Drivers interpret only the first. */
 enum {
     JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
-    JOBQ_QUEUE_LIMITED = 2,      /* jobs without a group need an admission too */
+    JOBQ_QUEUE_LIMITED = 2,      /* a limit covers the whole queue, so every job needs admission */
     JOBQ_QUEUE_SELECTIVE = 4,    /* some pauses or limits apply only to certain jobs */
     JOBQ_QUEUE_HAS_ADMITTED = 8, /* admitted jobs are ready or reserved */
     /* Not a flag: the bits from this position up hold a priority, or 0. A value of 5 means that all

@@ -24,18 +24,19 @@ typedef struct {
     jobq_param value;
 } jobq_fenced_params;
 
-/* Builds a statement that pushes a job or completes a reserved one. The application executes it in
- * its own transaction. Exactly one of `push`, `done` and `sql` is set. */
+/* Builds a statement for the application to execute in its own transaction. Exactly one of the
+ * first three fields is set, and says what the statement does. */
 typedef struct {
-    const jobq_push *push;
-    const jobq_settlement *done;
-    const char *sql;   /* text from the jobq_tx_dialect, in which to qualify the table names */
-    jobq_slice worker; /* used with `done` */
-    /* Set by views (tx_dialect.h). The driver must then not connect, and on a connection to any
-     * other database a push statement must store nothing and return no row. */
+    const jobq_push *push;       /* pushes this job */
+    const jobq_settlement *done; /* completes this reserved job */
+    const char *sql;             /* runs this SQL from tx_dialect.h, with qualified table names */
+    jobq_slice worker;           /* used with `done` */
+    /* The store's database, if the call comes from Queue::using(). The driver must then not
+     * connect. If the application runs a push statement on any other database, that must store
+     * nothing and return no row. */
     const jobq_database *database;
     jobq_batch *out;
-    jobq_statement statement; /* output, allocated in the batch */
+    jobq_statement statement; /* output, allocated in `out` */
 } jobq_tx_params;
 
 #endif

@@ -16,6 +16,7 @@ static inline bool is_fenced(const jobq_attachments *params)
     return params->worker.p != NULL;
 }
 
+/* Whether the job begins to wait for an attachment to be written, such as an approval. */
 static inline bool starts_wait(const jobq_attachments *params)
 {
     return is_fenced(params) && params->awaited.p;

@@ -68,6 +68,7 @@ static int clear(mysql_store *store, void *context)
     return rc;
 }
 
+/* If the reply to the commit is lost, this fails with JOBQ_EUNKNOWN (MYSQL_REPORT_UNKNOWN). */
 int jobq__mysql_clear(void *handle, jobq_clear_params *params)
 {
     clear_call call = {.queue = params->queue,

@@ -22,6 +22,7 @@ static int apply_control(mysql_store *store, void *context)
                             ARGS(queue, int_arg(control->ttl_ms), bytes_arg(control->attribution)));
     else if (control->action == JOBQ_CONTROL_RESUME)
         rc = jobq__mysql_run(store, SQL_PAUSE_DELETE, ARGS(queue));
+    /* A restart also increments a second counter, `generation`, which workers watch. */
     if (rc == 0 && control->action != JOBQ_CONTROL_READ)
         rc = jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
                              ARGS(int_arg(control->action == JOBQ_CONTROL_RESTART)));
@@ -29,6 +30,7 @@ static int apply_control(mysql_store *store, void *context)
     return rc ? rc : jobq__sql_read_control(rows, control);
 }
 
+/* If the reply to a change is lost, this fails with JOBQ_EUNKNOWN (MYSQL_REPORT_UNKNOWN). */
 int jobq__mysql_control(void *handle, jobq_control *control)
 {
     const bool writes = control->action != JOBQ_CONTROL_READ;
