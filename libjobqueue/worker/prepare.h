@@ -7,12 +7,14 @@
 
 #include "worker/common/worker_state.h"
 
-/* Sets the options, queues and id for a new run, and frees the state of the previous one. */
+/* Sets the options, queues and id for a new run, and frees the state of the previous one.
+ * `overrides` (may be NULL) take precedence over the worker's options. A `single_job` run handles
+ * one job in the calling process. Returns 0 or an error code. */
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides, bool single_job);
 void jobq__worker_free_queues(jobq_worker *worker);
-/* Returns JOBQ_EINVAL if `conf`, which may be NULL, configures something other than `scope`
- * (JOBQ_SCOPE_*), and otherwise 0. */
+/* Checks that `conf`, which may be NULL, holds options of the kind `scope` (JOBQ_SCOPE_*), such as
+ * a worker's. Returns 0, or JOBQ_EINVAL with a message that starts with `operation`. */
 int jobq__worker_check_scope(const jobq_conf *conf, int scope, const char *operation);
 
 #endif

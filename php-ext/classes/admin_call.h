@@ -12,8 +12,10 @@ typedef struct {
     const jobq_operation *operation;
     jobq_queue *queue;
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
-    php_jobq_names ids; /* owned */
-    jobq_conf *options; /* owned */
+
+    /* The call owns these, and `arguments` may point to them: */
+    php_jobq_names ids; /* a list of job ids */
+    jobq_conf *options; /* a limit's options */
 } php_jobq_admin_call;
 
 /* Fills `call` from the running method's name and arguments, or throws. */

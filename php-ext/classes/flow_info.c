@@ -7,6 +7,7 @@
 
 zend_class_entry *php_jobq_ce_flow_info;
 
+/* Converts the key to a string, which the caller releases. Error messages start with `argument`. */
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out)
 {
     ZVAL_DEREF(value);

@@ -19,8 +19,8 @@ static zend_object_handlers handlers;
 typedef struct {
     php_jobq_attempt *attempt;
     uint32_t position;
-    zval payload, job; /* `job` detects calls after the attempt has ended */
-    zval result;       /* of the last call */
+    zval payload, job; /* the Job object outlives `attempt`, and shows whether that has ended */
+    zval result;       /* of the last $next(); used if the middleware returns nothing */
     zend_object std;
 } next_object;
 

@@ -90,6 +90,7 @@ static void wait_in_intervals(php_jobq_admin_call *call, int64_t timeout_ms,
     while (!EG(exception)) {
         jobq_document *document;
         const double remaining = deadline - monotonic_seconds();
+        /* The + 1 rounds up to whole milliseconds. */
         call->arguments[WAIT_TIMEOUT].integer =
             remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, WAIT_INTERVAL_MS);
         const int rc = jobq_operation_run(call->operation, call->queue, call->arguments, &document);

@@ -33,14 +33,14 @@ ZEND_METHOD(JobQueue_Queue, schedule)
         RETURN_THROWS();
     }
 
-    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, options, "context");
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, options, /* except */ "context");
     if (!conf) {
         RETURN_THROWS();
     }
     int rc =
         jobq_queue_schedule(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), queue->message, conf);
     jobq_conf_free(conf);
-    php_jobq_check(rc);
+    php_jobq_check(rc); /* throws if it is negative */
     RETURN_BOOL(rc != JOBQ_SCHEDULE_UNCHANGED);
 }
 

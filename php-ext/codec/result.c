@@ -26,6 +26,7 @@ static zend_result set_converted(jobq_job *job, zend_class_entry *job_class, zva
     if (!ZEND_TYPE_IS_SET(type.type)) {
         return php_jobq_result_set(job, result);
     }
+    /* An error in the conversion names a path that starts with "value". */
     const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
     zval plain;
     ZVAL_NULL(&plain);

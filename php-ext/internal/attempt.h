@@ -37,7 +37,7 @@ struct php_jobq_attempt {
     /* What to restore afterwards. */
     int output_level;        /* ob_get_level() before the job */
     zend_long time_limit;    /* max_execution_time before the job */
-    php_jobq_attempt *outer; /* the previous value of JQG(attempt) */
+    php_jobq_attempt *outer; /* the attempt that was running when this one began, or NULL */
 };
 
 /* Runs one attempt of a job and settles it. */
@@ -66,7 +66,7 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_stat
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
- * suspension overrides every other outcome. */
+ * suspension (the job waits to be continued in a later run) overrides every other outcome. */
 void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
 /* Frees the attempt's values and settles the job. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);

@@ -38,7 +38,8 @@ zend_result php_jobq_reject_generator(const zend_function *function);
 /* Formats the last PHP error into a buffer without allocating memory. */
 size_t php_jobq_last_error(char *out, size_t size);
 bool php_jobq_is_last_error_fatal(void);
-/* Writes the pending exception to PHP's error log and clears it. */
+/* Writes the pending exception to PHP's error log and clears it. `source` says what has thrown it,
+ * such as "a destructor". */
 void php_jobq_catch_and_log(const char *source);
 /* Writes a line to PHP's error log, with spaces in place of control characters. */
 void php_jobq_log(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);

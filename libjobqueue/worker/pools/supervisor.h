@@ -20,9 +20,9 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/watch.h"
 
-/* Runs `pools`, whose names are separated by spaces, until all have ended. `rolling` says that they
- * are known to have the option rolling_restart. `files` is NULL without --reload. Returns 0 and the
- * exit code, or an error code. */
+/* Runs `pools`, whose names are separated by spaces, until all have ended. Pass `rolling` if the
+ * caller already knows that rolling_restart is on. `files` is NULL without --reload. Returns an
+ * error code, or 0 with the exit code for this process in *code_out. */
 int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns fetched records into in-flight jobs, and ends those that must not start.
+ * Enters the jobs that a worker has fetched from the store ("records") into its table of jobs in
+ * flight, and ends those that must not start.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ACCEPT_H
 #define JOBQ_WORKER_SCHEDULER_ACCEPT_H
@@ -12,8 +13,9 @@
  * table is full, which the fetch size normally prevents. */
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq__fetch_batch *fetch);
-/* Caches the policy of a handler that the application's resolver callback supplied (see resolve.h),
- * and applies it to the prefetched jobs with the same name. */
+/* Call when the application has looked up the handler for a job at run time (resolve.h). Caches the
+ * handler's `policy` (tries, timeout and so on), and applies it to the prefetched jobs with the
+ * same name. */
 void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                            const jobq__policy *policy);
 

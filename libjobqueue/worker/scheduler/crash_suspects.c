@@ -48,7 +48,7 @@ void jobq__suspect_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight
 {
     enum { MAX_DELAY_MS = 2000 };
 
-    inflight->decided = true;
+    inflight->decided = true; /* bypasses the retry policy */
     inflight->disposition =
         (jobq__disposition){.op = JOBQ_OP_RETRY,
                             .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),

@@ -11,6 +11,8 @@
 
 #include "worker/scheduler/job_table.h"
 
+/* is_in_running_list reports the job as started, so that it counts as crashed if the worker dies.
+ * is_long_running also makes the heartbeat describe it for operators. */
 static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->is_in_running_list && inflight->is_long_running)

@@ -26,8 +26,8 @@ typedef struct jobq__long_wait {
     int64_t pass_started_ms;
     size_t unchecked_queues; /* 0 between passes */
 
-    /* Listeners run in the worker's child processes, which may all be busy. This is since when an
-     * event has waited for a free child, or 0. After a second, a spare child is started for it. */
+    /* When an event began to wait for a free child process, or 0. Listeners run in the children,
+     * which may all be busy. After a second, a spare child is started for the event. */
     int64_t undelivered_since_ms;
 } jobq__long_wait;
 

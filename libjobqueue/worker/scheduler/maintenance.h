@@ -9,11 +9,12 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__maintenance {
-    int64_t not_before_ms; /* limits the rate of runs that do nothing */
+    int64_t not_before_ms; /* monotonic; delays the next run after one that found no work */
 } jobq__maintenance;
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
-/* Schedules the next run from the due time reported by an exchange (a call that fetches jobs). */
+/* Schedules the next run. Call it after an exchange (the store call that fetches jobs), whose reply
+ * says when maintenance will next have work. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 
 #endif

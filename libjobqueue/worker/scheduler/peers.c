@@ -32,6 +32,7 @@ bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *
     bool found = false;
 
     refresh_peers(scheduler);
+    /* A worker's record lists its handlers as lines of the form "name@version". */
     jobq__buf_reset(&scheduler->buf);
     jobq__buf_addf(&scheduler->buf, "%s@%d", delivery->name, (int)delivery->version);
     for (const jobq_worker_record *peer = scheduler->peers->records.first_worker; peer && !found;
@@ -41,7 +42,7 @@ bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *
     return found;
 }
 
-/* Whether another worker on one of our queues may hold jobs that it has not started. */
+/* Whether another worker on one of our queues has reserved more jobs than it is running. */
 static bool peer_may_return_jobs(jobq__scheduler *scheduler)
 {
     scheduler->peers->read_at_ms = 0; /* bypasses the cache */

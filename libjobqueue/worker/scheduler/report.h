@@ -10,6 +10,7 @@
 #include "worker/scheduler/state.h"
 
 void jobq__report_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Writes the buffered metrics to the store. A failure is at most logged. */
 void jobq__report_flush_metrics(jobq__scheduler *scheduler);
 
 #endif

@@ -15,10 +15,10 @@
 /* Tells the worker's main loop, through scheduler->input, when the next round is due and when the
  * statuses must be read again. */
 void jobq__rounds_update_input(jobq__scheduler *scheduler);
-/* Runs one round for each queue that needs it. If it fails, only that queue's rounds back off. */
+/* Runs one round for each queue that needs it. A failure delays only that queue's next round. */
 void jobq__rounds_run_due(jobq__scheduler *scheduler);
-/* Whether passing the fetched jobs to child processes is more urgent than running a round. A
- * queue's rounds then get at most a third of this process's time. */
+/* Whether passing the fetched jobs to child processes is more urgent than running a round. If so, a
+ * queue's next round waits for twice as long as its last one took. */
 bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler);
 /* A worker with very many queues ignores the idle ones (active.h). This keeps it from ignoring
  * those that need a round. */

@@ -8,9 +8,9 @@
 
 #include "worker/scheduler/state.h"
 
-/* Runs a round for scheduler->queues[i]. `demand` is how many jobs that wait for a limit this
- * worker could use. Returns false after an error, and then delays the queue's next round. Finding
- * that another process is running a round is not an error. */
+/* Runs a round for scheduler->queues[i]. The round makes jobs ready that a limit has held back, and
+ * `demand` is how many of those this worker wants. Returns false after an error, and then delays
+ * the queue's next round. Finding that another process is running a round is not an error. */
 bool jobq__run_round(jobq__scheduler *scheduler, size_t i, size_t demand);
 
 #endif

@@ -21,13 +21,14 @@ typedef struct jobq__running_log {
 } jobq__running_log;
 
 /* Copies the log of a child process's i-th running job from shared memory to inflight->log. Returns
- * the job if its log has changed and should be stored, and otherwise NULL. */
+ * the job if its log has changed and should be stored, and otherwise NULL. A job that has only just
+ * started is skipped, unless `child_died`. */
 jobq__inflight *jobq__running_log_read(jobq__scheduler *scheduler, const jobq__child_state *child,
                                        uint32_t i, bool child_died);
 /* Puts `log` into inflight->progress. Returns whether there is any progress to store. */
 bool jobq__running_log_embed(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_slice log);
 /* Call when an attempt with a log has ended. Removes the log from the progress, unless the job is
- * only suspended. */
+ * only suspended, that is, waits to be continued in a later run. */
 void jobq__running_log_finish(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

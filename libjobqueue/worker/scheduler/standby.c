@@ -7,7 +7,8 @@
  */
 #include "worker/scheduler/standby.h"
 
-/* The order in which children are chosen to stay active. */
+/* The order in which children are chosen to stay active. An old child (RECYCLE_DUE) thus keeps
+ * working until it exits, while its replacement waits. */
 enum { BUSY, RECYCLE_DUE, OTHER };
 
 static int standby_group(const jobq__child_state *child)

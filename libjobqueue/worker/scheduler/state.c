@@ -67,7 +67,7 @@ bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, j
         if (scheduler->recent_logs[i].at_ms && strcmp(scheduler->recent_logs[i].name, key) == 0) {
             if (scheduler->now_ms - scheduler->recent_logs[i].at_ms < LOG_INTERVAL_MS)
                 return false;
-            oldest = i;
+            oldest = i; /* reuse the pair's own entry instead */
             break;
         }
         if (scheduler->recent_logs[i].at_ms < scheduler->recent_logs[oldest].at_ms)

@@ -20,7 +20,8 @@ typedef struct jobq__weights {
 
 void jobq__weights_init(jobq__scheduler *scheduler);
 /* Sets the queues of an exchange (the store call that acknowledges and fetches jobs), and may lower
- * its `want`. Afterwards, the caller may drop queues from the end of the list or fetch nothing. */
+ * the number of jobs that it asks for. Afterwards, the caller may drop queues from the end of the
+ * list or fetch nothing. */
 void jobq__weights_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);
 /* Charges the queues for the jobs of a successful exchange. */
 void jobq__weights_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange);
