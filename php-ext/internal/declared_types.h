@@ -31,7 +31,7 @@ typedef struct {
 /* Which objects may be stored where no class is declared. */
 typedef enum {
     PHP_JOBQ_ANY_ENCODABLE,       /* all that the encoder takes; for payloads and results of jobs */
-    PHP_JOBQ_LOSSLESS,            /* only those that are decoded as the same class; for steps */
+    PHP_JOBQ_LOSSLESS,            /* only those decoded as the same class; for Job::step() */
     PHP_JOBQ_LOSSLESS_OR_STDCLASS /* also stdClass, if the handler has maps decoded as objects */
 } php_jobq_object_policy;
 

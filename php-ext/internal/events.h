@@ -18,8 +18,9 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name)
                : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * `job`, `queue` and `data` may be NULL. Releases `data`, and never returns FATAL. If a listener
- * throws, the effect depends on the event:
+ * `job`, `queue` and `data` may be NULL. Releases `data`. Returns how the calls have ended
+ * (callback.h), and does not return after a fatal error. If a listener throws, the effect depends
+ * on the event:
  *
  *     job.processing          returns THREW with the exception pending
  *     looping, child.started  calls php_jobq_back_off(), clears the exception and returns THREW

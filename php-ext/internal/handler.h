@@ -16,12 +16,12 @@
  * missing. */
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out);
-/* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
- * May throw. */
+/* Sets the attempt's `given_handler` to the callable, object or name that handles the job. If none
+ * may run now, `has_handler` is false and `outcome` gives the reason. May throw. */
 void php_jobq_handler_find(void *attempt);
-/* The same for a job without a registered handler. */
+/* The part of that search that asks the resolver, if no handler is registered. */
 void php_jobq_resolve_handler(php_jobq_attempt *attempt);
-/* Builds `handler` from `given_handler`, and instantiates a class if necessary. */
+/* Builds the callable `handler` from `given_handler`, and instantiates a class if necessary. */
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */
 void php_jobq_handler_run(php_jobq_attempt *attempt);

@@ -8,7 +8,8 @@
 
 #include "internal/base.h"
 
-/* An exception as it is stored. For a StepFailed, this describes the original exception. */
+/* An exception as it is stored. StepFailed only stands for an exception that was thrown inside
+ * Job::step(), so that original is described instead. */
 typedef struct {
     zend_string *class_name, *message, *location, *trace;
 } php_jobq_error_text;
@@ -19,7 +20,8 @@ void php_jobq_set_job_exception(jobq_job *job, zend_object *exception);
 void php_jobq_set_job_error(jobq_job *job, const char *class_name, const char *message, size_t n);
 void php_jobq_set_job_payload_error(jobq_job *job); /* from the library's last error */
 
-void php_jobq_trace_write(jobq_trace *out); /* the library's `trace` hook */
+/* Writes the current PHP stack. The C library calls it, for example before a job is killed. */
+void php_jobq_trace_write(jobq_trace *out);
 /* An error observer. It records the trace of a job's fatal error, before PHP unwinds the stack. */
 void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message);
 /* Sets the exception's file, line and trace from stored text. Both strings may be NULL. */

@@ -11,7 +11,7 @@
 /* ---- worker/process.c ------------------------------------------------------------------------ */
 
 /* Called before the fork. If a PDO, mysqli or pgsql connection is open, writes the name of that
- * extension to `client`. */
+ * extension to `client`, so that the library can keep children from sharing the connection. */
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size);
 /* In a forked child: prevents inherited shutdown functions and destructors from running. */
 void php_jobq_process_disown_inherited(void);
@@ -37,7 +37,8 @@ typedef struct {
     zval values[32]; /* the asynchronous mode, then the handler of each standard signal */
 } php_jobq_signals;
 
-/* Bodies of protected calls that take a php_jobq_signals. They may run user code. */
+/* These two take a php_jobq_signals. They may run user code, so call them through
+ * php_jobq_worker_call(), which catches exit() and fatal errors. */
 void php_jobq_signals_save(void *signals);
 void php_jobq_signals_restore(void *signals);
 void php_jobq_signals_free(php_jobq_signals *saved);

@@ -20,7 +20,8 @@ zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payloa
 bool php_jobq_check_item(zval *item);
 /* Fills a message from such an item. */
 zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
-/* Sets a push option, including context and guard. */
+/* Sets any push option, including `context` (strings that are stored with the job) and `guard` (a
+ * condition that Redis checks atomically with the push). */
 zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
 /* Fires the event job.pushed. `job` is the name or the job object that was pushed. */
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);

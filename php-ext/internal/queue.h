@@ -21,7 +21,7 @@ typedef struct php_jobq_queue {
      * user's, these let a framework delete its own copies too. */
     zval eraser;        /* closure: deletes the framework's matching failed jobs */
     zval eraser_name;   /* the framework's name */
-    zval list_embedded; /* closure: returns the later jobs that a job's payload contains */
+    zval list_embedded; /* closure: returns the jobs inside a payload, as in a Laravel chain */
     zval job_deleted;   /* closure: tells the framework that one of its jobs was erased */
 
     /* Only in a view. */

@@ -67,11 +67,13 @@ void php_jobq_step_fail_and_end_run(php_jobq_job *job, jobq_step *step, jobq_con
     }
 
     php_jobq_catch(&thrown);
-    if (attempt) { /* an open transaction would block the store */
+    if (attempt) { /* an open transaction would block the store; the returned name is unused */
         zend_tmp_string_release(
             php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true));
     }
 
+    /* The run ends whether or not the step has tries left. If it has, the step is SUSPENDED, and
+     * php_jobq_continue_or_end_run() ends the run. After the last try, that returns SUCCESS. */
     const int rc = store_failure(job, step, options, Z_OBJ(thrown));
     if (php_jobq_continue_or_end_run(job, job->running_step, rc, step) == SUCCESS) {
         php_jobq_end_run(job, job->running_step);

@@ -26,10 +26,11 @@ static inline php_jobq_attempt *php_jobq_attempt_of(const php_jobq_job *job)
 php_jobq_job *php_jobq_step_require_can_begin(zval *self, const char *name);
 /* Fails if no progress may be stored now, for example because a transaction is open. */
 zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name);
-/* Throws if the library's return code `rc` is an error, and ends the run if `step` requires it. */
+/* Throws if the library's return code `rc` is an error, and ends the run if `step` is suspended
+ * or skipped. Returns SUCCESS if the handler may continue. */
 zend_result php_jobq_continue_or_end_run(php_jobq_job *job, const char *name, int rc,
                                          const jobq_step *step);
-/* Always returns FAILURE. */
+/* Leaves the handler by throwing the exception that cannot be caught. Always returns FAILURE. */
 zend_result php_jobq_end_run(php_jobq_job *job, const char *name);
 
 /* ---- calling a step's function --------------------------------------------------------------- */

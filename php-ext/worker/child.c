@@ -21,6 +21,8 @@ static void run_child(php_jobq_worker *worker)
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
     php_jobq_loop(worker);
+    /* If a job was cut short, this closes the network connections, so that a shutdown function
+     * cannot commit that job's transaction. */
     const bool interrupted = jobq_worker_begin_exit(worker->worker);
     php_jobq_fire_child_stopping(worker);
     php_jobq_process_shut_down(interrupted);
@@ -48,7 +50,7 @@ ZEND_COLD void php_jobq_child_main(php_jobq_worker *worker)
     worker->child = true;
     /* This handler runs before those inherited from the master. */
     atexit(handle_native_exit);
-    php_jobq_end_output();
+    php_jobq_end_output(); /* closes the script's ob_start() buffers */
     zend_try
     {
         run_child(worker);

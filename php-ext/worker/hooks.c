@@ -51,7 +51,7 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
         .user_data = &EG(vm_interrupt),
-        .prepare_pool = php_jobq_process_find_connection,
+        .prepare_pool = php_jobq_process_find_connection, /* children must not share one */
         .after_fork_child = after_fork_child,
         .interrupt = interrupt,
         .trace = php_jobq_trace_write,

@@ -78,7 +78,7 @@ void php_jobq_signals_restore(void *signals)
 
     /* pcntl_signal() has also changed the C handlers, so the worker's own are installed again. */
     jobq_worker_reset_signals(saved->worker);
-    /* Signals that pcntl has queued must not reach the handlers of a later job. */
+    /* Empty pcntl's queue of received signals now, or they would reach a later job's handlers. */
     zend_function *dispatch = find_function("pcntl_signal_dispatch");
     if (dispatch) {
         zend_call_known_function(dispatch, NULL, NULL, NULL, 0, NULL, NULL);

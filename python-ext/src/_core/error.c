@@ -4,6 +4,8 @@
  */
 #include "classes/queue.h"
 
+/* Returns the exception for `err`, or for the library's last error if that is NULL, without raising
+ * it. CORE_MAKE_ERROR is _make() in jobqueue/errors.py. */
 PyObject *core_error_make(core_state *state, const jobq_error *err)
 {
     err = err ? err : jobq_error_last();

@@ -39,6 +39,8 @@ def prepare_pool() -> str:
         _close_django_connections()
     flush_buffers()  # or every child would write their contents again
     gc.collect()  # closes connections that are no longer reachable
+
+    # Keyed by connection class. The key is None for the libraries that are not imported.
     clients = {loaded(module, name): (module, test) for module, name, test in _DATABASE_CLIENTS}
     for connection in instances(tuple(filter(None, clients))):
         module, is_open = next(clients[cls] for cls in type(connection).__mro__ if cls in clients)

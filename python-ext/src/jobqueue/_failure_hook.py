@@ -25,7 +25,7 @@ class FailureHookAttempt(Attempt):
     describes the dead job; without it there is nothing to do.
     """
 
-    _requires_same_version = False
+    _requires_same_version = False  # the task's version may differ from the dead job's
 
     def __init__(self, worker: Worker, job: Job, handler_index: int, info: JobInfo | None) -> None:
         super().__init__(worker, job, handler_index, None)
@@ -44,6 +44,7 @@ class FailureHookAttempt(Attempt):
         # crash, `failures` is still 0, and the report is repeated in case it was never made.
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
+        # `_interrupt` is set if a timeout or stop request has arrived meanwhile.
         if self.failure_hook is not None and not self.job._interrupt:
             self._check_call(*self.runner.call(self.failure_hook, self.info, error))
 
@@ -54,6 +55,7 @@ class FailureHookAttempt(Attempt):
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)
         exit_request = self.runner.fire(listeners, event)
+        # _check_call(ok, value) sets the outcome for the exception `value`, and returns `ok`.
         return exit_request is None or self._check_call(False, exit_request)
 
     def _log_failure(self, error: BaseException) -> None:

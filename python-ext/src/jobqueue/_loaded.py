@@ -14,7 +14,10 @@ def loaded(module: str, name: str) -> Any:
 
 
 def instances(cls: Any) -> list[Any]:
-    """Live instances of `cls`, which may be None. A worker's child omits inherited ones."""
+    """Returns the live instances of a class or tuple of classes, or [] if `cls` is None.
+
+    A worker's forked child does not find inherited objects, because it has called gc.freeze().
+    """
     # isinstance() would evaluate lazy proxies through their __class__ attribute.
     return [item for item in gc.get_objects() if issubclass(type(item), cls)] if cls else []
 
@@ -33,7 +36,7 @@ def django_connections() -> Any:
     if connections is None or not loaded("django.conf", "settings").configured:
         return ()
     if loaded("django", "VERSION") < (4, 1):
-        with suppress(Exception):  # loads the backend of every alias
+        with suppress(Exception):  # all() also imports unused backends, which may fail
             return connections.all()
         return ()
     return connections.all(initialized_only=True)

@@ -40,7 +40,7 @@ static bool read_argument(core_state *state, operation_call *call, const jobq_pa
         return !PyErr_Occurred();
     case JOBQ_ARGUMENT_DURATION:
         return core_read_duration(value, parameter->name, &out->integer);
-    case JOBQ_ARGUMENT_OPTIONS:
+    case JOBQ_ARGUMENT_OPTIONS: /* always those of a concurrency or rate limit */
         call->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
         out->options = call->options;
         return out->options != NULL;

@@ -9,6 +9,7 @@
 #include "classes/job_methods.h"
 #include "classes/worker.h"
 
+/* Renews the lease once. */
 PyObject *core_job_extend(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -16,6 +17,7 @@ PyObject *core_job_extend(core_job *self, PyObject *Py_UNUSED(args))
     return core_none_or_raise(self->state, rc);
 }
 
+/* Keeps renewing the lease of a job from Queue.reserve(), in a background thread. */
 PyObject *core_job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;

@@ -18,7 +18,8 @@ PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
     return result;
 }
 
-/* _give_up() makes the pending undos run first if this attempt fails the job for good. */
+/* _give_up() only marks the job, and does not prevent a retry. If this attempt's outcome would fail
+ * the job for good, the mark makes the pending undos run first. */
 PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
 {
     if (!core_job_check_not_ended(self)) {
@@ -28,8 +29,8 @@ PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
     Py_RETURN_NONE;
 }
 
-/* _suspend_to_undo(outcome) suspends a failing job so that its pending undos run. Returns whether
- * it has done so. */
+/* _suspend_to_undo(outcome) suspends a failing job at once, so that its pending undos run before
+ * the failure is reported. Returns whether it has done so. */
 PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
 {
     int outcome, rc;

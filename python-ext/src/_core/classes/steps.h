@@ -21,7 +21,8 @@ PyObject *core_job_step_checkpoint(core_job *self, PyObject *args);
 PyObject *core_job_step_done(core_job *self, PyObject *args);
 PyObject *core_job_step_done_without_result(core_job *self, PyObject *args);
 PyObject *core_job_step_failed(core_job *self, PyObject *args);
-/* For a handler that runs steps concurrently: reports which of their failures it has caught. */
+/* For a handler that runs steps concurrently: reports which of their failures it has caught. If the
+ * failed job is retried, only the steps with uncaught failures run again. */
 PyObject *core_job_steps_caught(core_job *self, PyObject *handles);
 
 /* ---- steps that wait ------------------------------------------------------------------------- */
@@ -45,9 +46,9 @@ PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
 
 /* Makes the steps so far final, so that they are never undone. */
 PyObject *core_job_commit(core_job *self, PyObject *unused);
-/* Requests that the undos run if this attempt fails the job for good. */
+/* Only marks the job: if this attempt would fail it for good, the undos run first. */
 PyObject *core_job_give_up(core_job *self, PyObject *unused);
-/* Suspends a failing job, so that its next run executes the undos. */
+/* Suspends a failing job at once, so that its next run executes the undos. */
 PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args);
 PyObject *core_job_is_undoing(core_job *self, PyObject *unused);
 /* After the handler has ended: returns why the job must now fail (for example, its last undo has

@@ -17,7 +17,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
     int role;
     if (!single_job) { /* a child must not inherit open connections */
         core_queues_disconnect(self->state);
-        jobq_mask_process_title();
+        jobq_mask_process_title(); /* hides DSN passwords from `ps` */
     }
 
     self->is_child = self->finishing = self->stop_requested = self->restart_requested = false;
@@ -89,6 +89,8 @@ PyObject *core_worker_restart(core_worker *self, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
+/* Passes on the requests that were saved during the start. A master stays in start() until its pool
+ * ends, so hooks.c also calls this before a fork. */
 void core_worker_finish_startup(core_worker *self)
 {
     self->starting = false;

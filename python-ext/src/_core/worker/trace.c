@@ -34,7 +34,7 @@ static void append_frame(jobq_trace *out, const char *file, const char *line, co
 void core_trace_write(jobq_trace *out)
 {
     /* The dump is smaller than the output, because rewriting adds a comma to each of faulthandler's
-     * up to 100 frames. */
+     * up to 100 frames. It is read only once in a process, so its initial zeros terminate it. */
     static char dump[sizeof(out->text) - 256];
     char file[512], line[16], function[sizeof(out->function)];
     sigset_t signals;

@@ -109,7 +109,10 @@ ANY = Untyped()
 
 
 def stored_form(value: Any, other: Callable[[Any], Any] = lambda value: value) -> Any:
-    """Encodes a value by its own class, without tags. `other` encodes unknown classes."""
+    """Encodes a value by its own class, without tags. `other` encodes unknown classes.
+
+    This is for converters whose declared type, such as an Enum, says how to decode the value.
+    """
     if isinstance(value, Enum):
         return stored_form(value.value, other)
     if isinstance(value, dict):
