@@ -91,7 +91,7 @@ static count_entry *count_text(count_table *table, field which, const char *valu
  * that a filter does not accept: empty and overlong ones. */
 static int count_argument(void *table, jobq_slice name, jobq_slice value)
 {
-    char pair[2 * JOBQ__ARGUMENT_MAX_BYTES + sizeof("=")];
+    char pair[JOBQ__ARGUMENT_MAX_BYTES + sizeof("=") + JOBQ__ARGUMENT_MAX_BYTES];
 
     if (name.n == 0 || value.n == 0 || value.n > JOBQ__ARGUMENT_MAX_BYTES)
         return 0;

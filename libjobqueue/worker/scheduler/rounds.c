@@ -175,15 +175,14 @@ void jobq__rounds_run_due(jobq__scheduler *scheduler)
     for (size_t k = 0; k < scheduler->active->count; k++) {
         const size_t i = scheduler->active->indexes[k];
         const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
+        int rc = 0;
 
         /* Jobs that were pushed before their limit was set must be blocked first. */
-        if (scheduler->coordination->queues[i].must_block_ready_jobs) {
-            const int rc = jobq__coordination_block_ready_jobs(scheduler, i);
-
-            if (rc < 0) {
-                jobq__outage_record_failure(scheduler, rc);
-                return;
-            }
+        if (scheduler->coordination->queues[i].must_block_ready_jobs)
+            rc = jobq__coordination_block_ready_jobs(scheduler, i);
+        if (rc < 0) {
+            jobq__outage_record_failure(scheduler, rc);
+            return;
         }
         if (!is_round_due(scheduler, i, store_now_ms))
             continue;
