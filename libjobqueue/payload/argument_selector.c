@@ -90,6 +90,7 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 
     *matches_out = false;
     jobq__entries_open(&entries, header, body);
+    /* A framework's job has its arguments in the nested map "$arguments". */
     jobq__entries_enter_adapter_arguments(&entries);
     while (equals_sign && jobq__arguments_next(&entries))
         if (jobq__text_is(entries.name, name, name_n)) {
@@ -102,7 +103,8 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 }
 
 /* `map` is the shortened copy of a job's arguments that listings use. It cannot rule out a match if
- * the argument is a list that was cut, or if the argument is missing and the map is full. */
+ * the argument is a list that was cut, or if the argument is missing and the map is full. A cut
+ * list has JOBQ__ARGUMENTS_MAX elements and then an ellipsis. */
 bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
 {
     jobq__entry_iterator entries = {0};

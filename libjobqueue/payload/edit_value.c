@@ -43,6 +43,8 @@ static bool write_as_kind(jobq_writer *writer, jobq_kind kind, const char *text)
     default: /* nil or an integer */
         looks_like_kind = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
     }
+
+    /* The remaining kinds are parsed as JSON, which by itself would accept any type. */
     return looks_like_kind && jobq_payload_from_json(writer, text, n) == 0;
 }
 

@@ -38,7 +38,10 @@ typedef struct {
 
 /* The push options that are stored as one integer >= 0, which may be a duration, boolean or
  * enumeration. A row is X(key in the map, option name, field of jobq__settings). The code that
- * fills, encodes, decodes and displays the options is generated from this list. */
+ * fills, encodes, decodes and displays the options is generated from this list.
+ *
+ * record_starts_from=3 stores the start of the third and later runs, so that they use a try even if
+ * the whole worker dies. */
 #define JOBQ__HEADER_INTEGERS(X) \
     X("t", tries, tries)         \
     X("o", timeout, timeout_ms)  \

@@ -10,7 +10,7 @@
 
 /* The deepest bracket nesting to accept. A map written as {"$map": [[key, value]]} opens three
  * brackets for one level of the payload. An innermost value such as {"$bytes": ...} opens one
- * more. */
+ * more, and so does a job object around the payload. */
 enum { BRACKETS_MAX = 3 * JOBQ_MAX_DEPTH + 2 };
 
 typedef struct {

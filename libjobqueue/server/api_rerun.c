@@ -114,7 +114,7 @@ int jobq__api_retry_edited(jobq__request *request, unsigned flags)
     int rc;
 
     /* A job can store the results of its parts (steps). The parameter `step` repeats it from one of
-     * them, and `fresh` from the start. */
+     * them, and `fresh` from the start. `step` would keep results of the old arguments. */
     if (jobq__request_string(request, "step"))
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "step cannot be combined with edited arguments; use fresh");

@@ -9,7 +9,7 @@
 
 #include "server/request.h"
 
-/* Starts the task if the store is large and the task's interval has passed. */
+/* Starts the task if the store is large (snapshot.h) and the task's interval has passed. */
 void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind);
 
 /* Writes the latest result as the reply and returns true, provided that the store is large, the
@@ -17,8 +17,8 @@ void jobq__background_start_if_due(jobq__server *server, jobq__background_kind k
  * due. */
 bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_kind kind);
 
-/* Replies with a new result, which it waits for until the request's deadline. Returns 1, 0 if the
- * client must repeat its request to get the result, or an error code. */
+/* Replies with a new result, which it waits for until the request's deadline. Returns 1 if it has
+ * replied, 0 if the client must repeat its request to get the result, or an error code. */
 int jobq__background_await(jobq__request *request, jobq__background_kind kind);
 
 /* Waits for the tasks that are running, and frees all results. */

@@ -33,6 +33,7 @@ static double estimate_percentile_ms(const int64_t *buckets, double fraction)
 {
     double rank = 0, lower_ms = 0, upper_ms = 1;
 
+    /* The p95 of 200 durations has the rank 190. The second loop counts down to its bucket. */
     for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
         rank += (double)buckets[i] * fraction;
     if (rank <= 0)

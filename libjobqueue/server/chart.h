@@ -26,7 +26,8 @@ typedef struct {
 /* Returns the axis for the last `minutes`. */
 jobq__chart_axis jobq__chart_choose_axis(int64_t minutes);
 
-/* Writes `series`, the list of the chart's points, and adds their metrics to `total`. */
+/* Writes `series`, the list of the chart's points, and adds their metrics to `total`. The last
+ * point shows `current_backlog`, or the recorded backlog if that is negative. */
 void jobq__chart_write_series(jobq__json *json, const jobq__chart_data *source,
                               jobq__chart_axis axis, int64_t current_backlog, jobq_metrics *total);
 

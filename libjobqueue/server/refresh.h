@@ -38,8 +38,8 @@ void jobq__refresher_init(jobq__refresher *refresher, jobq__snapshot_cache *cach
 /* Whether the next refresh includes a pass. `is_wanted` says that a client uses the counts. */
 bool jobq__refresher_is_pass_due(const jobq__refresher *refresher, int64_t now_ms, bool is_wanted);
 
-/* Checks the store, counts the queues that requests have changed, and makes a pass if it is due.
- * The caller must not hold the cache's lock. */
+/* Checks the store, counts the jobs of the queues that requests have changed, and makes a pass if
+ * it is due. The caller must not hold the cache's lock. */
 void jobq__refresher_run(jobq__refresher *refresher, bool is_pass_due);
 
 #endif

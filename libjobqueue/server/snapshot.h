@@ -37,7 +37,7 @@ typedef struct {
     int64_t overdue_schedules, skipped_runs; /* of its recurring jobs */
     int64_t metrics_read_at_ms;              /* 0 if its metrics have not been read yet */
     jobq_metrics counters;                   /* for Prometheus: totals since the server started */
-    jobq_metrics reread_minutes[JOBQ__REREAD_MINUTES]; /* as last read, to compute the increase */
+    jobq_metrics reread_minutes[JOBQ__REREAD_MINUTES]; /* as last read, so nothing counts twice */
     jobq__minute_outcomes last_hour[JOBQ__HOUR_MINUTES];
     char name[];
 } jobq__queue_sample;
@@ -47,8 +47,8 @@ typedef struct {
     size_t count;
     bool has_changed_queues; /* some queue has is_changed set */
     int64_t listed_at_ms;    /* when the names were read; 0 = never */
-    int64_t workers;
-    int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
+    int64_t workers;         /* all live workers */
+    int64_t stalled_flows;   /* chains, batches and graphs of jobs that are stuck or unreadable */
     jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
     bool has_worker_with_unknown_queues;     /* a live worker does not say which queues it serves */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
@@ -57,7 +57,7 @@ typedef struct {
     int64_t pass_ms;       /* the duration of that pass */
     int64_t errors;        /* failed reads since the server started */
     bool is_store_up;
-    bool has_timed_out;    /* the last check of the store failed slowly */
+    bool has_timed_out;    /* the last check of the store failed after a long wait */
     char store_error[512]; /* why the store is down; "" if it is up or not checked yet */
 } jobq__snapshot;          /* zero-initialise */
 

@@ -15,8 +15,7 @@
 
 #include "orchestration/limits/rules.h"
 
-/* Blocks an admitted job again, at its old position, and returns true. This is needed if a limit
- * changes or more urgent jobs arrive before a worker has fetched the job.
+/* Blocks an admitted job again, at its old position, and returns true.
  *
  * Returns false and does nothing for a retry in an ordered group, because no other job of the group
  * may run before it. */
@@ -29,7 +28,8 @@ bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job);
  * call in another transaction. */
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
 
-/* Returns the time by which to sort a job that is blocked again. */
+/* Returns the time by which to sort a job that is blocked again. Admission has overwritten its due
+ * time, so this is normally the time of its push. */
 int64_t jobq__time_before_admission(const jobq_peeked_job *job);
 
 #endif

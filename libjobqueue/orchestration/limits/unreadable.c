@@ -28,6 +28,8 @@ static jobq_slice group_of_input(const jobq__input *input)
     }
     if (entry.kind != JOBQ_JOURNAL_MESSAGE)
         return entry.group;
+
+    /* A message is not a job's event. Its data may name a group whose limits have changed. */
     entry.data.n = jobq__record_open(entry.data).n; /* without the checksum */
     return jobq__limits_announced_group(&entry);
 }

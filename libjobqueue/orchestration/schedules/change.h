@@ -13,9 +13,9 @@
 /* Creates or updates a schedule from the definition in `wanted`. Its run-time fields, such as
  * is_paused and next_ms, are ignored. Returns a jobq_schedule_change or an error code. */
 int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted);
-/* Likewise, for a worker whose code defines the schedule. If a different definition is stored, and
- * a live worker has that one in its code, it is left alone. Workers of two releases can therefore
- * call this repeatedly without undoing each other's changes. */
+/* Likewise, for a worker whose code defines the schedule. The stored definition is kept as long as
+ * any live worker has it in its code. Workers of two releases can therefore call this repeatedly
+ * without undoing each other's changes. */
 int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted);
 
 /* These functions return 0, JOBQ_ENOTFOUND or another error code. */

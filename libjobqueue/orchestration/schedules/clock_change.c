@@ -15,7 +15,7 @@ enum { CHECKS_PER_ROUND = 100 };
 
 /* Brings a schedule's next tick forward if it is too far ahead. The timer is set even if the tick
  * is unchanged, because a tick that could not be pushed has a retry timer, which may be far in the
- * future too. */
+ * future too. A schedule that is paused or moving to another queue has no tick to correct. */
 static void correct_schedule(jobq__txn *txn, jobq_slice key)
 {
     jobq__schedule schedule;

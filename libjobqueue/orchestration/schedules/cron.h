@@ -14,8 +14,10 @@ typedef struct {
     uint64_t minutes, hours, days, months, weekdays;
     /* Bit 7 * N + W stands for the Nth weekday W of the month, where N = 0 is the last one. */
     uint64_t nth_weekdays;
-    bool has_minute_wildcard; /* the minute field starts with an asterisk */
-    bool either_day;          /* both day fields are restricted, so one of them suffices */
+    /* The minute field starts with an asterisk. Such a schedule also runs in the hour that is
+     * repeated when the clocks go back. */
+    bool has_minute_wildcard;
+    bool either_day; /* both day fields are restricted, so one of them suffices */
 } jobq__cron;
 
 /* Returns 0, or JOBQ_EINVAL if the expression is malformed or matches no date. */

@@ -19,7 +19,7 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
                                     unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE]);
 
 /* Applies a lost reset to the counters of a job that has just been fetched. If the worker died
- * inside a step's function, it also removes that crash, which uses a try of the step instead.
+ * inside a step's function, that crash uses one of the step's tries instead of the job's.
  *
  * Ignores store errors, and reads nothing for a job without crashes. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,

@@ -52,8 +52,9 @@ static int call_once(jobq_job *job, jobq__step_clock *clock, jobq_attachments *c
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
-/* Every call is idempotent, so temporary errors are retried. That goes on for a whole lease period,
- * because giving up means that a step which has finished runs again. */
+/* Every call is idempotent, so temporary errors are retried, even if the call may have been applied
+ * (JOBQ_EUNKNOWN). That goes on for a whole lease period, because giving up means that a step which
+ * has finished runs again. */
 int jobq__steps_call_store(jobq_job *job, jobq__step_clock *clock, jobq_attachments *call)
 {
     const int64_t started_ms = jobq__clock_mono_ms();

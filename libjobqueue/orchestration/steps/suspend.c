@@ -9,7 +9,8 @@
 
 #include "util/error.h"
 
-/* Sets *out to the key of the oldest unconsumed signal of this name, which may not exist yet. */
+/* Sets *out to the key of the oldest unconsumed signal of this name, which may not exist yet.
+ * The signals of one name are numbered, and used_signals is how many are known to be consumed. */
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out)
 {
     jobq__name_counters *counters = jobq__step_cache_counters(&job->steps->cache, name);
@@ -43,7 +44,7 @@ static bool must_stop(jobq_job *job)
 {
     if (job->suspended || jobq_job_is_stopping(job))
         return true;
-    /* A job whose lease is lost also counts as cancelled, but that is no reason to suspend it. */
+    /* A job whose lease is lost also counts as cancelled, but it gets an error instead. */
     return jobq_job_is_cancelled(job) && !jobq_job_is_lost(job);
 }
 

@@ -17,7 +17,7 @@ typedef struct {
      * step->record. */
     const jobq__step_record *record;
     /* Storing a record counts as progress, which resets the job's tries and timeout. This flag
-     * prevents the reset, for example when the same cursor is saved twice. */
+     * prevents the reset, for example when a long step saves the same position twice. */
     bool makes_no_progress;
     jobq_kv other; /* another attachment to write; a NULL value deletes it */
     /* The key that the job is about to wait for, such as that of the signal "approved". Once the
