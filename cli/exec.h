@@ -39,7 +39,8 @@ int os_pipe(int fds_out[2], int flags);
 int os_anonymous_file(void);
 /* The descriptor is readable once the process has exited. Only Linux has one. */
 int os_process_fd(pid_t pid);
-/* Requests SIGKILL when the parent exits, even after exec. Only Linux can do this. */
+/* os_kill_on_parent_exit makes this process get SIGKILL when its parent exits, even after exec.
+ * Except on Linux, it does nothing, and the flag is false. */
 extern const bool os_can_kill_on_parent_exit;
 void os_kill_on_parent_exit(void);
 

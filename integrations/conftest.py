@@ -22,6 +22,7 @@ def project(request):
 
 @pytest.fixture
 def make_app(application_class, project, tmp_path):
+    """A function that creates an application with the given kind of worker, such as "pool"."""
     return lambda worker: application_class(project, tmp_path / worker, worker)
 
 
@@ -34,7 +35,7 @@ def pool(make_app):
 
 @pytest.fixture
 def override_problems(request, project):
-    """The lines that overrides.php prints for the suite's adapter."""
+    """The adapter's overrides that would break if the framework added an optional parameter."""
     php = os.environ.get("TEST_PHP_EXECUTABLE", "php")
     extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
     script = ROOT / "integrations/overrides.php", project, request.path.parents[1] / "src"

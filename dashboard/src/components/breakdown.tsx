@@ -10,7 +10,7 @@ import type { Breakdown, BreakdownValue, Queue, QueueSummary } from "../lib/type
 import { Name } from "./name";
 import { Card } from "./page";
 
-/** Per column. Values that all jobs share, such as a locale, take the first places. */
+/** The rows of a column. A few are often used up by values that all jobs share, like a locale. */
 const VALUES_SHOWN = 6;
 /** A value is shown only if more than this fraction of the jobs have it. */
 const MIN_SHARE = 0.05;
@@ -116,7 +116,10 @@ function Backlog({ queue, state }: { queue: string; state: string }) {
     );
 }
 
-/** Shows what fills a queue, if it has a backlog. */
+/**
+ * Shows what fills a queue, if it has a backlog. It examines the ready jobs or those that a limit
+ * or pause blocks, whichever are more.
+ */
 export function BacklogCard({ queue }: { queue?: Queue | QueueSummary }) {
     if (!queue || countDueJobs(queue) < MIN_BACKLOG) return null;
     return (

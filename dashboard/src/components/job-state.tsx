@@ -28,7 +28,7 @@ const BLOCKED_BY = {
 
 /**
  * A handler can suspend its job until a signal arrives or its child jobs end. Without a timeout,
- * the job is stored as delayed by ten years. A due time over five years away is taken to mean that.
+ * the job is stored as delayed by ten years. A delay longer than this counts as "no timeout".
  */
 const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
 

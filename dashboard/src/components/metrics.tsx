@@ -16,6 +16,7 @@ const PERIODS = [
 
 /** A rate over fewer seconds than this varies too much to be drawn. */
 const MIN_RATE_SECONDS = 10;
+/** A chart keeps this many intervals even if the first ones have no data. */
 const MIN_POINTS = 10;
 
 export function currentPeriod() {

@@ -1,6 +1,6 @@
 // The axis labels and the bars in the chart of a job's steps (steps.tsx). lib/time-scale.ts
-// computes their positions, as fractions of the axis. Both are hidden from screen readers, which
-// get the same times as text.
+// computes their positions, as fractions of the axis. Labels and bars are hidden from screen
+// readers, which get the same times as text.
 import { duration } from "../lib/format";
 import type { Span, TimeScale } from "../lib/time-scale";
 

@@ -14,7 +14,7 @@ const SLOW_ENDPOINTS = /^bulk\/(delete|move)/;
 /** The `limit` of a request that wants as much of a list as one reply can hold. */
 export const MAX_PAGE_SIZE = 200;
 
-/** Smaller differences are ignored, because the Date header has a resolution of one second. */
+/** The browser's clock is corrected only beyond this, as the Date header has whole seconds. */
 const MAX_CLOCK_ERROR_MS = 5000;
 let clockOffsetMs = 0;
 
@@ -50,7 +50,7 @@ function headersFor(method: string): Record<string, string> {
     if (!hostApplication) return { Authorization: `Bearer ${token.peek()}` };
     const { csrfHeader, csrfToken } = hostApplication;
     return {
-        // These mark the request as AJAX, so a framework does not redirect to it after a login.
+        // These mark the request as AJAX, so the user is not sent to this URL after a login.
         Accept: "application/json",
         "X-Requested-With": "XMLHttpRequest",
         ...(method === "POST" && csrfHeader && { [csrfHeader]: csrfToken }),
@@ -87,6 +87,7 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
         .then(parseReply)
         .catch(() => null);
     if (response.ok && body) return body as T;
+    // A read-only dashboard also refuses a change with 403, although the session is valid.
     if (hostApplication && isDenied(response) && body?.error?.code !== "read_only") {
         const message = "Your session has expired, or you no longer have access. Reload the page.";
         throw new ApiError("denied", message, response.status);

@@ -29,6 +29,7 @@ export const TERM_NAMES = Object.keys(TERMS) as Term[];
 /** `key` identifies a group of dead jobs that have the same error. Only links set it. */
 export type Filter = Partial<Record<Term | "key", string | null>>;
 
+/** The tabs of the job list for jobs that have yet to run. "waiting" includes the other four. */
 export const WAITING_TABS = ["waiting", "ready", "delayed", "retrying", "blocked"];
 
 /** Returns the filter in the current URL. To the API, a cancelled job is a kind of dead job. */
@@ -45,7 +46,7 @@ export function readFilter(): Filter {
 export const tabOf = ({ state, reason }: Filter) =>
     reason === "cancelled" ? reason : (state ?? "");
 
-/** Whether the server has to compare jobs with the filter one by one. */
+/** Whether the filter has any term besides state, reason and queue. */
 export const isSearch = ({ state, reason, queue, ...rest }: Filter) =>
     Object.values(rest).some(Boolean);
 

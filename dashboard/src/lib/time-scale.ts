@@ -48,7 +48,8 @@ export function timeScale(spans: Span[]): TimeScale {
     const busyMs = Math.max(sum(periods.filter(({ isBusy }) => isBusy).map(lengthOf)), MIN_BUSY_MS);
     const isBreak = (period: Span) => !period.isBusy && lengthOf(period) > busyMs;
 
-    // Widths are in milliseconds. However many breaks there are, their sum stays below busyMs.
+    // Widths are in milliseconds. One break gets a third of busyMs, two get a quarter each, and so
+    // on, so their sum stays below busyMs.
     const breakWidth = busyMs / (periods.filter(isBreak).length + 2);
     const widthOf = (period: Span) => (isBreak(period) ? breakWidth : lengthOf(period));
     const totalWidth = sum(periods.map(widthOf));

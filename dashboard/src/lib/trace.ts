@@ -36,7 +36,8 @@ const pathOf = (entry: string) => firstMatch(FRAMES, entry)?.[1];
 
 /**
  * Guesses the project's root directory. That is the one that has vendor/, or else the deepest one
- * that contains all of the application's files and lies above the directory of the first.
+ * that contains all of the application's files. The first file always keeps its own directory:
+ * /app/shop/mail.py alone gives /app, and is shown as shop/mail.py.
  */
 function findRoot(paths: string[]): string {
     const vendor = paths.find((path) => path.includes("/vendor/"));

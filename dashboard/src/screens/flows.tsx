@@ -39,7 +39,10 @@ const COLUMNS: Column<Flow>[] = [
 
 const PAGE_SIZE = 50;
 
-/** With many queues, one request reads only some of them, so this merges several replies. */
+/**
+ * Loads the flows that are older than the one with the id `after`. With many queues, one request
+ * reads only some of them, so this continues at each reply's `next_queue` and merges the replies.
+ */
 async function loadPage(queue?: string, after?: string): Promise<Page<Flow>> {
     const found: Flow[] = [];
     let hasMore = false;

@@ -61,8 +61,8 @@ return [
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,
 
-    // Other log channels whose lines are stored with the job. Lines that pass through a buffering or custom handler are
-    // left out, because it might redact them. List the default channel here to store its lines even then.
+    // The log channels to store besides the default one. Lines that pass through a buffering or custom handler are
+    // left out, because it might redact them. To store such lines of the default channel, list it here too.
     'job_log_channels' => [],
 
     // The comma-separated keys of JobQueue\Secret. The first one encrypts. ShouldBeEncrypted does not use them.

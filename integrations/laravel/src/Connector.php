@@ -69,6 +69,8 @@ final class Connector implements ConnectorInterface
         if (is_string($queue) && $queue !== '') {
             $defaults['queue'] = explode(',', $queue)[0]; // Workers accept a list here.
         }
+
+        // `options` may spell a name as max_crashes or maxCrashes, and neither is overridden.
         foreach ($defaults as $name => $value) {
             if (!isset($options[$name]) && !preg_match("/[?&]$name=/", $dsn)) {
                 $options[Str::camel($name)] ??= $value;

@@ -78,6 +78,7 @@ final class ControlForwarder
     {
         foreach (array_unique(array_column($driver->native()->workers(), 'name')) as $name) {
             try {
+                // Applications may share a store. poolName('') is the prefix of this application's pools.
                 if (str_starts_with((string) $name, $driver->poolName(''))) {
                     $driver->native()->restartWorkers(name: $name);
                 }

@@ -65,8 +65,9 @@ final class DeadJob extends Base implements JobContract
         }
 
         // Laravel fails a job with an exception, so the attempt normally has that exception's class. The class can be
-        // missing if Job::checkUndos() threw it. Undos are functions that reverse a job's steps, and the reason then
-        // says that they ran after a cancellation, that one of them failed, or that one was not reached.
+        // missing if the job was running its undos, the functions that reverse its steps (see Job::checkUndos()). The
+        // reason is then `cancelled` if they ran after a cancellation, `undo_failed` if one of them failed, or
+        // `not_retryable` if the job did not reach one.
         return $lastAttempt['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
     }
 

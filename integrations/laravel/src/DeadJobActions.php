@@ -26,7 +26,8 @@ final class DeadJobActions
 
     /**
      * Retries a failed job, given its payload from failed_jobs, and returns its id. If the store still has the job,
-     * that one is requeued. Otherwise the payload is pushed as a new job, which never replaces a newer debounced one.
+     * that one is requeued. Otherwise the payload is pushed as a new job. That push is not debounced, because it
+     * would replace a newer job with old data.
      *
      * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
      * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
@@ -65,8 +66,8 @@ final class DeadJobActions
     }
 
     /**
-     * Requeues a job that the store still has, and returns true. If the caller has changed its queue or data, this
-     * deletes the dead job instead and returns false, so that the caller pushes the changed payload.
+     * Requeues a job that the store still has, or deletes it if the caller has changed its queue or data. Returns false
+     * after such a deletion, so that the caller pushes the changed payload, and true if nothing is left to do.
      */
     private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
     {

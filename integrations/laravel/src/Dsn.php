@@ -51,6 +51,7 @@ final class Dsn
         return $port && !preg_match('/:\d+$/', $host) ? "$host:$port" : $host;
     }
 
+    /** Returns the $parameters for url() that turn on TLS. */
     public static function tls(mixed $verify, ?string $ca, ?string $cert, ?string $key): array
     {
         return ['tls' => 'true'] + ($verify ? ['ca' => $ca] : ['verify' => 'false']) + ['cert' => $cert, 'key' => $key];

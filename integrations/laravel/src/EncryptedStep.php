@@ -43,7 +43,7 @@ final class EncryptedStep extends Step
         parent::checkpoint($cursor); // updates $this->cursor
     }
 
-    /** Returns the ciphertext under a key that marks it as encrypted. Null stays null. */
+    /** Returns the ciphertext in an array whose only key marks it as encrypted. Null stays null. */
     public static function encrypt(mixed $value): ?array
     {
         if ($value === null) {
