@@ -156,7 +156,7 @@ ZEND_METHOD(JobQueue_Job, __construct)
     ZEND_PARSE_PARAMETERS_NONE();
 }
 
-/* ---- settling -------------------------------------------------------------------------------- */
+/* ---- checking that a method may be called ---------------------------------------------------- */
 
 static php_jobq_job *require_not_ended(zval *self)
 {
@@ -190,15 +190,35 @@ static php_jobq_job *require_no_outcome(zval *self)
     return EG(exception) ? NULL : job;
 }
 
+static php_jobq_job *require_reserved(zval *self)
+{
+    php_jobq_job *job = require_no_outcome(self);
+    if (job && job->kind != PHP_JOBQ_RESERVED) {
+        php_jobq_throw_logic(
+            "%s() can only be called on a job from Queue::reserve(); a handler should "
+            "return, throw, or call release(), fail() or delete()",
+            get_active_function_name());
+    }
+    return EG(exception) ? NULL : job;
+}
+
+static php_jobq_job *require_handler(zval *self)
+{
+    php_jobq_job *job = require_not_ended(self);
+    if (job && job->kind != PHP_JOBQ_HANDLER) {
+        php_jobq_throw_logic("%s() can only be called in a handler", get_active_function_name());
+    }
+    return EG(exception) ? NULL : job;
+}
+
+/* ---- choosing the outcome -------------------------------------------------------------------- */
+
 /* Sets the attempt's outcome, and settles a RESERVED job with it. `error`, unless NULL, becomes the
- * job's last error. With PHP_JOBQ_NO_DELAY, a failed job waits for its usual backoff. Does nothing
- * if `job` is NULL, so that it can take the result of a require_ function. */
+ * job's last error. PHP_JOBQ_NO_DELAY means "unspecified", not zero: a failed job then waits for
+ * its usual backoff. Throws if the job cannot be settled. */
 static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms,
                         zend_object *error)
 {
-    if (!job) {
-        return;
-    }
     if (error) {
         php_jobq_set_job_exception(job->job, error);
     }
@@ -222,7 +242,7 @@ ZEND_METHOD(JobQueue_Job, release)
     double delay = 0;
     zend_object *error = NULL;
     int64_t ms;
-    php_jobq_accept_interval(execute_data, 1);
+    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE(delay)
@@ -237,7 +257,11 @@ ZEND_METHOD(JobQueue_Job, release)
         outcome =
             error->ce == php_jobq_ce_job_timeout ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
     }
-    set_outcome(require_no_outcome(ZEND_THIS), outcome, ms, error);
+    php_jobq_job *job = require_no_outcome(ZEND_THIS);
+    if (!job) {
+        RETURN_THROWS();
+    }
+    set_outcome(job, outcome, ms, error);
 }
 
 /* Pauses all jobs of this job's group or name, and releases this one. The library then records that
@@ -246,7 +270,7 @@ ZEND_METHOD(JobQueue_Job, throttle)
 {
     double delay;
     int64_t ms;
-    php_jobq_accept_interval(execute_data, 1);
+    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
@@ -267,9 +291,15 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
-    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
-        set_outcome(require_no_outcome(object), JOBQ_OUTCOME_THROTTLED, ms, NULL);
+    if (php_jobq_seconds_to_ms(delay, "delay", &ms) == FAILURE) {
+        RETURN_THROWS();
     }
+
+    php_jobq_job *job = require_no_outcome(object);
+    if (!job) {
+        RETURN_THROWS();
+    }
+    set_outcome(job, JOBQ_OUTCOME_THROTTLED, ms, NULL);
 }
 
 /* Makes the following release() replace the job's payload and options, for a framework that retries
@@ -330,7 +360,11 @@ ZEND_METHOD(JobQueue_Job, delete)
         Z_PARAM_OPTIONAL
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    set_outcome(require_no_outcome(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
+    php_jobq_job *job = require_no_outcome(ZEND_THIS);
+    if (!job) {
+        RETURN_THROWS();
+    }
+    set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
 /* Makes the history and the metrics show a timeout, although the framework chooses the outcome. */
@@ -360,32 +394,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
     }
 }
 
-/* After a fatal error, finds the unsettled RESERVED jobs among all of PHP's objects, and settles
- * them as crashed with that error's message. */
-void php_jobq_reserved_jobs_report_crash(void)
-{
-    char message[2048];
-    const size_t n = php_jobq_last_error(message, sizeof(message));
-    for (uint32_t i = 1; i < EG(objects_store).top; i++) {
-        zend_object *object = EG(objects_store).object_buckets[i];
-        if (IS_OBJ_VALID(object) && object->ce == php_jobq_ce_job &&
-            php_jobq_job_from(object)->kind == PHP_JOBQ_RESERVED) {
-            jobq_job_fatal(php_jobq_job_from(object)->job, message, n);
-        }
-    }
-}
-
-static php_jobq_job *require_reserved(zval *self)
-{
-    php_jobq_job *job = require_no_outcome(self);
-    if (job && job->kind != PHP_JOBQ_RESERVED) {
-        php_jobq_throw_logic(
-            "%s() can only be called on a job from Queue::reserve(); a handler should "
-            "return, throw, or call release(), fail() or delete()",
-            get_active_function_name());
-    }
-    return EG(exception) ? NULL : job;
-}
+/* ---- settling a RESERVED job ----------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Job, done)
 {
@@ -405,28 +414,40 @@ ZEND_METHOD(JobQueue_Job, retry)
     double delay = 0;
     bool delay_is_null = true;
     zend_object *error = NULL;
-    int64_t ms = PHP_JOBQ_NO_DELAY;
-    php_jobq_accept_interval(execute_data, 1);
+    int64_t ms = PHP_JOBQ_NO_DELAY;            /* without $delay, the usual backoff applies */
+    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (delay_is_null || php_jobq_seconds_to_ms(delay, "delay", &ms) == SUCCESS) {
-        set_outcome(require_reserved(ZEND_THIS), JOBQ_OUTCOME_FAILED, ms, error);
+    if (!delay_is_null && php_jobq_seconds_to_ms(delay, "delay", &ms) == FAILURE) {
+        RETURN_THROWS();
     }
+
+    php_jobq_job *job = require_reserved(ZEND_THIS);
+    if (!job) {
+        RETURN_THROWS();
+    }
+    set_outcome(job, JOBQ_OUTCOME_FAILED, ms, error);
 }
 
-/* ---- while it runs --------------------------------------------------------------------------- */
-
-static php_jobq_job *require_handler(zval *self)
+/* After a fatal error, finds the unsettled RESERVED jobs among all of PHP's objects, and settles
+ * them as crashed with that error's message. */
+void php_jobq_reserved_jobs_report_crash(void)
 {
-    php_jobq_job *job = require_not_ended(self);
-    if (job && job->kind != PHP_JOBQ_HANDLER) {
-        php_jobq_throw_logic("%s() can only be called in a handler", get_active_function_name());
+    char message[2048];
+    const size_t n = php_jobq_last_error(message, sizeof(message));
+    for (uint32_t i = 1; i < EG(objects_store).top; i++) {
+        zend_object *object = EG(objects_store).object_buckets[i];
+        if (IS_OBJ_VALID(object) && object->ce == php_jobq_ce_job &&
+            php_jobq_job_from(object)->kind == PHP_JOBQ_RESERVED) {
+            jobq_job_fatal(php_jobq_job_from(object)->job, message, n);
+        }
     }
-    return EG(exception) ? NULL : job;
 }
+
+/* ---- callbacks of a handler ------------------------------------------------------------------ */
 
 ZEND_METHOD(JobQueue_Job, defer)
 {
@@ -455,6 +476,8 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, onInterrupt)
         php_jobq_assign(&job->on_interrupt, &fci.function_name);
     }
 }
+
+/* ---- logging and masking --------------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Job, log)
 {
@@ -487,6 +510,9 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, hideExceptionMessages)
     jobq_job_hide_messages(php_jobq_job_from(Z_OBJ_P(object))->job);
 }
 
+/* ---- lease, timeout and cancellation --------------------------------------------------------- */
+
+/* Renews the lease once. The lease is the time for which no other worker may take the job. */
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -496,6 +522,7 @@ ZEND_METHOD(JobQueue_Job, extend)
     }
 }
 
+/* Makes a background thread keep renewing the lease of a RESERVED job until it is settled. */
 ZEND_METHOD(JobQueue_Job, keepAlive)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -505,6 +532,7 @@ ZEND_METHOD(JobQueue_Job, keepAlive)
     }
 }
 
+/* Restarts the timeout, which limits the handler's running time and is separate from the lease. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, resetTimeout)
 {
     zval *object;
@@ -560,13 +588,6 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, age)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = require_not_ended(ZEND_THIS);
-    RETURN_DOUBLE(job ? (double)jobq_job_get(job->job, JOBQ_JOB_AGE_MS) / 1000.0 : 0);
-}
-
 ZEND_METHOD(JobQueue_Job, remaining)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -578,7 +599,14 @@ ZEND_METHOD(JobQueue_Job, remaining)
     RETURN_DOUBLE((double)ms / 1000.0);
 }
 
-/* ---- progress and statements ----------------------------------------------------------------- */
+/* ---- information and progress ---------------------------------------------------------------- */
+
+ZEND_METHOD(JobQueue_Job, age)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = require_not_ended(ZEND_THIS);
+    RETURN_DOUBLE(job ? (double)jobq_job_get(job->job, JOBQ_JOB_AGE_MS) / 1000.0 : 0);
+}
 
 ZEND_METHOD(JobQueue_Job, fingerprint)
 {
@@ -604,6 +632,8 @@ ZEND_METHOD(JobQueue_Job, progress)
         php_jobq_throw_last();
     }
 }
+
+/* ---- the application's own writes ------------------------------------------------------------ */
 
 /* Runs a Redis script, atomically with a check that this attempt still owns the job. */
 ZEND_METHOD(JobQueue_Job, executeFenced)
@@ -686,6 +716,8 @@ ZEND_METHOD(JobQueue_Job, addMembers)
         php_jobq_messages_free(messages);
     }
 }
+
+/* ---- registration ---------------------------------------------------------------------------- */
 
 void php_jobq_register_job(void)
 {

@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-use Illuminate\Bus\ChainedBatch;
 use Illuminate\Contracts\Bus\Dispatcher;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
@@ -16,71 +15,31 @@ use Illuminate\Queue\InteractsWithQueue;
 use JobQueue\Internal\Arguments;
 
 /**
- * Laravel's CallQueuedHandler, which unserializes a job and runs it through its middleware, with three additions:
+ * Extends Laravel's CallQueuedHandler, which unserializes the application's job ($command), runs it through its
+ * middleware, and then continues its chain or batch. The overrides add these features:
  *
- * - It checks for transactions that the job has left open, before Laravel continues the chain, updates the batch and
- *   deletes the job.
- * - It supports jobs with steps, which are parts of handle() whose results are stored so that a later run skips them
- *   (see HasSteps). If a step suspends the job, for example to sleep, the middleware sees a job that has returned after
- *   a release().
- * - The later jobs of a chain or batch inherit this job's tags and a reference to this job, so that deleting the jobs
- *   tagged "user:42" also finds them. JobOptions::inheriting($values, $callback) adds such values to the jobs that
- *   $callback dispatches.
+ * - Transactions: a job that leaves one open does not count as successful.
+ * - Steps (see HasSteps): these are parts of handle() whose results are stored, so that a job can pause and resume in a
+ *   later run. Missing models, middleware and locks must not discard or block such a half-finished job. A step can have
+ *   an "undo", a callback that reverses it, such as a refund for a charge.
+ * - Inheritance: the later jobs of a chain or batch get this job's tags, so that a search for "User:42" finds them too.
+ * - Privacy: sensitive arguments are masked, and those of an encrypted chain are hidden.
+ * - Moved jobs: a chain follows a job that an operator has moved to another queue.
+ *
+ * Each override passes on ...$arguments, in case a later version of Laravel adds parameters.
  *
  * @internal
  */
 final class GuardedCallQueuedHandler extends CallQueuedHandler
 {
+    /** @param Job $job the queue job. Laravel passes the same object to some methods, typed only as JobContract. */
     public function __construct(
-        Dispatcher $dispatcher,
+        private readonly Dispatcher $bus,
         Container $container,
         private readonly TransactionGuard $transactions,
         private readonly Job $job,
     ) {
-        parent::__construct($dispatcher, $container);
-        $this->dispatcher = self::guardedBus($dispatcher, $transactions, $job);
-    }
-
-    /**
-     * Returns a proxy of the bus that wraps the job's handle(). Laravel has no hook between the middleware and
-     * handle(), where it only calls the bus's dispatchNow().
-     */
-    private static function guardedBus(Dispatcher $bus, TransactionGuard $transactions, Job $job): object
-    {
-        return new class ($bus, $transactions, $job) {
-            /** The WithoutOverlapping locks of a job with steps. dispatchThroughMiddleware() sets them. */
-            public ?OverlapLocks $locks = null;
-
-            public function __construct(
-                private readonly Dispatcher $bus,
-                private readonly TransactionGuard $transactions,
-                private readonly Job $job,
-            ) {}
-
-            public function __call(string $method, array $arguments): mixed
-            {
-                $call = fn() => $this->bus->$method(...$arguments);
-
-                if ($method !== 'dispatchNow') {
-                    return $call();
-                }
-                $handle = fn() => $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
-                $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
-                $this->keepResultForParent($result);
-
-                return $result;
-            }
-
-            /** A result is stored only for a child job, whose parent waits for it in HasSteps::call(). */
-            private function keepResultForParent(mixed $result): void
-            {
-                $isChild = $this->job->native()->flowId !== null;
-                $packed = $isChild ? StepValue::pack($result) : null;
-                $this->job->result = Job::isEncrypted($this->job->payload())
-                    ? EncryptedStep::encrypt($packed)
-                    : $packed;
-            }
-        };
+        parent::__construct($bus, $container);
     }
 
     protected function getCommand(array $data, ...$arguments)
@@ -108,30 +67,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
             throw_unless($usesSerializesModels && $this->job->hasStoredSteps(), $e);
         }
 
-        return $this->restoreWithoutMissingModels($data);
-    }
-
-    /** Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws. */
-    private function restoreWithoutMissingModels(array $data): object
-    {
-        $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
-        $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
-        // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
-        foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
-            try {
-                $command->__unserialize([$key => $value]);
-            } catch (ModelNotFoundException) {
-                // The key of a private or protected property has a prefix that ends in a NUL byte.
-                $property = new \ReflectionProperty($command, last(explode("\0", $key)));
-                $unset = function (string $name): void {
-                    unset($this->$name);
-                };
-                $unset->bindTo($command, $property->class)($property->name);
-                logger()->warning("$property->class::\$$property->name is unset, because its model has been deleted.");
-            }
-        }
-
-        return $command;
+        return MissingModels::restoreCommand($data);
     }
 
     /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */
@@ -145,22 +81,25 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
     {
         // If an earlier run was killed, its WithoutOverlapping locks would keep the job from finishing its steps.
-        $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
-        $this->dispatcher->locks?->releaseAbandoned();
+        $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job->getJobId()) : null;
+        $locks?->releaseAbandoned();
+
+        // After the last middleware, Laravel calls handle() through $this->dispatcher.
+        $this->dispatcher = new GuardedBus($this->bus, $this->transactions, $this->job, $locks);
 
         // If a middleware skipped a job that has done half of its steps, Laravel would take the job for successful.
         // This pipeline postpones or fails such a job instead. It is null for a job without stored steps or middleware.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
-        $result = JobOptions::inheriting(
-            $this->inheritanceOfBatchJobs($command),
-            fn() => $pipeline
-                ? $pipeline->run($this->dispatchWithoutMiddleware(...))
-                : parent::dispatchThroughMiddleware($job, $command, ...$arguments),
-        );
-        // These throw if the job has left a transaction open or has reversed its steps, so that Laravel does not take
-        // it for successful.
-        $job->checkTransactions();
-        $job->checkUndos();
+        $run = $pipeline
+            ? fn() => $pipeline->run($this->dispatchWithoutMiddleware(...))
+            : fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+        // Any jobs that $run adds to a batch inherit from this job.
+        $result = JobOptions::inheriting(BatchInheritance::forAddedJobs($this->job, $command), $run);
+
+        // These throw if the job has left a transaction open or has run its undos, so that Laravel does not take it for
+        // successful.
+        $this->job->checkTransactions();
+        $this->job->checkUndos();
 
         return $result;
     }
@@ -173,21 +112,6 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
 
         return $this->dispatcher->dispatchNow($command, $handler);
-    }
-
-    /** Returns the values to pass on to any jobs that $command adds to a batch. */
-    private function inheritanceOfBatchJobs(object $command): array
-    {
-        // In the chain [A, a batch, B], Laravel's ChainedBatch job starts the batch, and whichever job of the batch
-        // ends last dispatches B. Each job of the batch therefore also carries B's values, as `afterBatch`.
-        if ($command instanceof ChainedBatch) {
-            $inheritance = Inheritance::from($this->job);
-
-            return ['afterBatch' => $inheritance] + $inheritance;
-        }
-
-        // `batchId` is not inherited. It keeps the jobs that $command dispatches outside its batch from inheriting.
-        return isset($command->batchId) ? ['batchId' => $command->batchId] + Inheritance::from($this->job) : [];
     }
 
     /**
@@ -228,10 +152,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {
-        // CHAIN_FIELD is where the payload keeps `afterBatch`; see inheritanceOfBatchJobs().
-        $afterBatch = isset($command->batchId) ? $this->job->payload()[JobOptions::CHAIN_FIELD] ?? [] : [];
         JobOptions::inheriting(
-            $afterBatch,
+            isset($command->batchId) ? BatchInheritance::forJobAfterBatch($this->job) : [],
             fn() => parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments),
         );
         if (isset($command->batchId)) {

@@ -45,7 +45,7 @@ final class JobStamp implements NonSendableStampInterface
      */
     public ?\Throwable $previousAttemptError = null;
 
-    // ---- The handlers, which SuspensionBoundary calls one at a time -------------------------------------------------
+    // ---- The handlers, which HandlerSequence calls one at a time ----------------------------------------------------
 
     /** @internal the handler that is running */
     public ?HandlerDescriptor $handler = null;

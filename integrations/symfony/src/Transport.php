@@ -354,7 +354,7 @@ final class Transport implements
         }
         $cause = $error->getPrevious() ?? $error;
 
-        // SuspensionBoundary wraps a NotRetryable error once more, to keep Messenger from retrying it.
+        // HandlerSequence wraps a NotRetryable error once more, to keep Messenger from retrying it.
         return $cause instanceof UnrecoverableMessageHandlingException && $cause->getPrevious() instanceof NotRetryable
             ? $cause->getPrevious()
             : $cause;

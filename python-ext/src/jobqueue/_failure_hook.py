@@ -28,44 +28,54 @@ class FailureHookAttempt(Attempt):
     _requires_same_version = False  # the task's version may differ from the dead job's
 
     def __init__(self, worker: Worker, job: Job, handler_index: int, info: JobInfo | None) -> None:
-        super().__init__(worker, job, handler_index, None)
+        super().__init__(worker, job, handler_index, decode_error=None)
         self.info = info
 
     def _sentry_scope(self) -> Any:
+        """Attributes Sentry's events to the dead job, which is the one that the user knows."""
         return sentry_scope(self.info or self.job)
 
     def _accept_payload(self) -> bool:
+        """The hook's input is `info` instead of a payload. False skips the hook."""
         return self.info is not None
 
     def _run_handler(self) -> None:
+        """Reports the dead job, then calls the hook that Attempt has found with its handler."""
         assert self.info is not None
         error = recorded_error(self.info)
         # Do not report the dead job again when the hook is retried after an exception. After a
         # crash, `failures` is still 0, and the report is repeated in case it was never made.
-        if self.job.failures == 0 and not self._report_failure(self.info, error):
-            return
+        if self.job.failures == 0:
+            exit_request = self._report_dead_job(self.info, error)
+            if exit_request is not None:
+                self._handle_raised(exit_request)
+                return
+
         # `_interrupt` is set if a timeout or stop request has arrived meanwhile.
         if self.failure_hook is not None and not self.job._interrupt:
-            self._check_call(*self.runner.call(self.failure_hook, self.info, error))
+            ok, hook_error = self.runner.call(self.failure_hook, self.info, error)
+            if not ok:
+                self._handle_raised(hook_error)  # fails this attempt of the internal job
 
-    def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
-        """Logs the dead job and fires job.failed. Returns False if a listener called sys.exit()."""
+    def _report_dead_job(self, info: JobInfo, error: RecordedError | None) -> BaseException | None:
+        """Logs the dead job and fires job.failed. Returns a listener's SystemExit, if any."""
         self.worker._log_dead_job(info, str(error or "") or info.reason or "")
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
-        event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)
-        exit_request = self.runner.fire(listeners, event)
-        # _check_call(ok, value) sets the outcome for the exception `value`, and returns `ok`.
-        return exit_request is None or self._check_call(False, exit_request)
+        connection = self.worker.queue.connection
+        event = Event("job.failed", job=None, queue=info.queue, connection=connection, data=data)
+        return self.runner.fire(listeners, event)
 
     def _log_failure(self, error: BaseException) -> None:
+        """Logs an error of the hook under the dead job's id, not that of the internal job."""
         assert self.info is not None
         log_exception(f"the failure hook of job {self.info.id}", error)
 
     def _fire_outcome_event(self) -> None:
-        """Failure hooks have no outcome event."""
+        """Fires nothing, because listeners would take job.processed for a successful job."""
 
     def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
+        """Only logs a transaction that the hook left open. An ordinary job would fail for it."""
         log_open_transaction(connection)
 
 

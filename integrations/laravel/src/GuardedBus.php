@@ -1,0 +1,59 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Contracts\Bus\Dispatcher;
+
+/**
+ * Decorates Laravel's command bus for one job, in order to run code between the job's middleware and its handle().
+ * Laravel has no hook there: it only calls the bus's dispatchNow(). GuardedCallQueuedHandler installs this class.
+ *
+ * @internal
+ */
+final class GuardedBus
+{
+    /** @param OverlapLocks|null $locks the job's WithoutOverlapping locks, if it must recover them after a crash */
+    public function __construct(
+        private readonly Dispatcher $bus,
+        private readonly TransactionGuard $transactions,
+        private readonly Job $job,
+        private readonly ?OverlapLocks $locks,
+    ) {}
+
+    public function dispatchNow(mixed ...$arguments): mixed
+    {
+        $result = $this->locks
+            ? $this->locks->whileHeld(fn() => $this->callHandle($arguments))
+            : $this->callHandle($arguments);
+        $this->keepResultForParent($result);
+
+        return $result;
+    }
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        return $this->bus->$method(...$arguments);
+    }
+
+    /**
+     * Calls handle(), and rolls back the transactions that it leaves open. If the job suspends itself, for example with
+     * HasSteps::sleep(), this returns null, and the middleware sees a job that has returned after a release().
+     */
+    private function callHandle(array $arguments): mixed
+    {
+        $handle = fn() => $this->bus->dispatchNow(...$arguments);
+
+        return $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($handle));
+    }
+
+    /** A result is stored only for a child job, whose parent waits for it in HasSteps::call(). */
+    private function keepResultForParent(mixed $result): void
+    {
+        $isChild = $this->job->native()->flowId !== null;
+        $packed = $isChild ? StepValue::pack($result) : null;
+        $this->job->result = Job::isEncrypted($this->job->payload()) ? EncryptedStep::encrypt($packed) : $packed;
+    }
+}
