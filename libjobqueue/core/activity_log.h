@@ -11,7 +11,8 @@
  *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
  *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
  *
- * An entry also has a `weight`, usually 1. Reads and trims are limited by total weight.
+ * An entry's `weight` is its approximate size: 1, or more if it has much data. Reading with a
+ * weight of 100 thus returns the newest 100 small entries, or fewer large ones.
  */
 #ifndef JOBQ_CORE_ACTIVITY_LOG_H
 #define JOBQ_CORE_ACTIVITY_LOG_H
@@ -70,11 +71,13 @@ enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
 
 /* ---- the input of the statistics ------------------------------------------------------------- */
 
-/* Describes one finished attempt at a job. A worker fills it in once the outcome is stored, and
- * passes it to jobq__metrics_count_outcome (metrics.h), which updates the statistics.
+/* Describes one finished attempt at a job, on its way into or out of the log:
  *
- * A summary that is read back from a JOBQ__ACTIVITY_RECENT entry uses this struct too. A slice is
- * absent if its pointer is NULL. */
+ * - Writing: a worker fills it in and passes it to jobq__metrics_count_outcome (metrics.h).
+ * - Reading: the list of completed jobs decodes it from a summary in a JOBQ__ACTIVITY_RECENT entry.
+ *   It then has only what the summary keeps, such as `arguments` in place of `body`.
+ *
+ * A slice is absent if its pointer is NULL. */
 typedef struct {
     /* The job. `header` (its encoded options) and `group` may be absent. */
     jobq_slice queue, id, name, header, group;

@@ -9,6 +9,10 @@
  *
  * One such pass over the store is a "round". If workers are running, a second round removes what
  * they have stored meanwhile.
+ *
+ * The "eraser" is not this operation, but a plug-in for it: callbacks from a framework's adapter
+ * that understand its payloads. The first job of a Laravel chain, for example, embeds the later
+ * jobs in its payload, and only Laravel's eraser can list them.
  */
 #ifndef JOBQ_API_ADMIN_ERASURE_H
 #define JOBQ_API_ADMIN_ERASURE_H
@@ -19,8 +23,7 @@
 
 /* Why an erasure keeps a job. */
 typedef enum {
-    /* A job's payload can embed later jobs, as the first job of a Laravel chain does. Only the
-     * "eraser", a set of callbacks from the framework's adapter, can list those. */
+    /* Its payload embeds later jobs. */
     JOBQ__KEPT_NEEDS_ERASER,  /* the eraser is unavailable or has failed */
     JOBQ__KEPT_EMBEDS_OTHERS, /* it matches, but its payload has later jobs that do not */
     JOBQ__KEPT_EMBEDS_MATCH,  /* it is someone else's, but its payload has a matching job */
@@ -67,11 +70,13 @@ typedef struct {
     jobq__id_set in_flows;      /* the members that this search has matched */
     jobq__id_set changed_flows; /* the flows that have an erased member */
 
-    /* Linked lists, each built by one file. */
-    struct jobq__erased_member *members;     /* erase_members.c */
-    struct jobq__examined_flow *flows;       /* erase_flows.c */
-    struct jobq__job_with_undos *with_undos; /* erase_undos.c */
-    jobq__arena arena;                       /* the memory of these three lists */
+    /* The members whose data must be removed from their flows (erase_members.c). */
+    struct jobq__erased_member *members;
+    /* The flows that may have to be deleted as a whole (erase_flows.c). */
+    struct jobq__examined_flow *flows;
+    /* The jobs that are kept for their undos, so that relatives can be kept too (erase_undos.c). */
+    struct jobq__job_with_undos *with_undos;
+    jobq__arena arena; /* the memory of these three linked lists */
 } jobq__erasure;
 
 /* Whether the job must stay, for any of the reasons. */

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements "jobqueue retry ID...": retries dead jobs and ends the delay of delayed ones.
- * retry_targets looks up each id, and passes the jobs to the "retrier" (retrier.h). That has a
- * "checker" refuse the jobs that would not run anyway, and sends the others to the store.
+ *
+ * 1. Look up each id. The id of a "flow" (a chain, batch or graph) stands for all its dead jobs.
+ * 2. Refuse the jobs that would not run anyway, for example because their batch is cancelled.
+ * 3. Tell the store to retry the others.
+ *
+ * A jobq__retrier (retrier.h) does steps 2 and 3. Its member `checker` has the settings for step 2.
  *
  * Each id gets a result: 0, JOBQ_ENOTFOUND if there is no such dead or delayed job, or the code of
- * a refusal. The totals and the reasons for refusals are collected in a jobq_action.
+ * a refusal. A jobq_action holds the request, and receives the totals and the reason for a refusal.
  */
 #include "api/admin/retry.h"
 
@@ -18,6 +22,9 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "util/error.h"
 #include "util/str.h"
+
+#define ALL_QUEUES jobq__slice(NULL, 0)
+#define NO_NEXT_PAGE jobq__slice(NULL, 0)
 
 unsigned jobq__retry_flags(const jobq_action *action)
 {
@@ -35,7 +42,7 @@ typedef struct {
     unsigned states;       /* a bit mask: dead jobs, delayed jobs or both */
     retry_target *targets; /* sorted by id, and then by their position in the caller's list */
     size_t count;
-} id_retry;
+} retry_call;
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -55,7 +62,7 @@ static int compare_ids_then_positions(const void *left, const void *right)
  * if that parent will wait for it, so the checker asks whether a dead parent is retried too. */
 static bool is_among_targets(const void *context, const jobq_info *job)
 {
-    const id_retry *call = context;
+    const retry_call *call = context;
     const retry_target key = {.id = job->record->id.p};
 
     return bsearch(&key, call->targets, call->count, sizeof(key), compare_ids) != NULL;
@@ -63,7 +70,7 @@ static bool is_among_targets(const void *context, const jobq_info *job)
 
 /* Adds the job to `list` if it exists and is in one of the `states`. Otherwise *result_out stays
  * JOBQ_ENOTFOUND, which is not an error of this function. */
-static int add_by_id(id_retry *call, jobq__retry_list *list, jobq_slice id, unsigned states,
+static int add_by_id(retry_call *call, jobq__retry_list *list, jobq_slice id, unsigned states,
                      int *result_out)
 {
     jobq_queue *queue = call->retrier.run->queue;
@@ -71,12 +78,12 @@ static int add_by_id(id_retry *call, jobq__retry_list *list, jobq_slice id, unsi
     jobq_list *found = NULL;
     int rc = jobq__check_id(id.p, id.n) < 0
                  ? JOBQ_ENOTFOUND
-                 : jobq__store_find(queue->store, jobq__slice(NULL, 0), id, &batch);
+                 : jobq__store_find(queue->store, ALL_QUEUES, id, &batch);
 
     *result_out = JOBQ_ENOTFOUND;
     if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state)) {
         /* The checker needs a decoded job, which a list of this one record provides. */
-        rc = jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), &found);
+        rc = jobq__list_from_batch(&batch, NO_NEXT_PAGE, &found);
         if (rc == 0)
             rc = jobq__retrier_check_and_append(&call->retrier, list, jobq_list_get(found, 0),
                                                 result_out);
@@ -87,15 +94,15 @@ static int add_by_id(id_retry *call, jobq__retry_list *list, jobq_slice id, unsi
 }
 
 typedef struct {
-    id_retry *call;
+    retry_call *call;
     bool has_skipped_job;
 } flow_retry;
 
 /* Retries a page of a flow's dead jobs. The pages follow the order of the jobs in the flow. */
-static int retry_members(void *context, jobq_update_params *page)
+static int retry_flow_page(void *context, jobq_update_params *page)
 {
     flow_retry *flow = context;
-    id_retry *call = flow->call;
+    retry_call *call = flow->call;
     jobq__retry_list list = {0};
     int rc = 0;
 
@@ -110,14 +117,14 @@ static int retry_members(void *context, jobq_update_params *page)
 }
 
 /* Handles the id of a flow (a chain, batch or graph), which stands for all its dead jobs. */
-static int retry_flow(id_retry *call, const retry_target *target)
+static int retry_flow(retry_call *call, const retry_target *target)
 {
     const jobq_update_params update = {.action = JOBQ_UPDATE_RETRY,
                                        .states = call->states,
                                        .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
     flow_retry flow = {.call = call};
     const int64_t affected = jobq__flow_update(
-        call->retrier.run->queue, jobq__slice_text(target->id), update, retry_members, &flow);
+        call->retrier.run->queue, jobq__slice_text(target->id), update, retry_flow_page, &flow);
 
     if (flow.has_skipped_job)
         *target->result = JOBQ_EINVAL;
@@ -127,7 +134,7 @@ static int retry_flow(id_retry *call, const retry_target *target)
 }
 
 /* Retries each flow as it is found, and then all individual jobs together. */
-static int retry_targets(id_retry *call)
+static int look_up_and_send(retry_call *call)
 {
     jobq_queue *queue = call->retrier.run->queue;
     jobq__retry_list list = {0};
@@ -136,7 +143,7 @@ static int retry_targets(id_retry *call)
     /* A delayed job that was pushed in an application's transaction may still be only a
      * message for the workers (a deferred push). Turn such messages into jobs first. */
     if (call->states & JOBQ__ONLY_DELAYED)
-        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
+        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, ALL_QUEUES));
     qsort(call->targets, call->count, sizeof(retry_target), compare_ids_then_positions);
     for (const retry_target *target = call->targets;
          target < call->targets + call->count && rc == 0; target++) {
@@ -154,37 +161,38 @@ static int retry_targets(id_retry *call)
 
 /* Retries those of action->ids that are in `states`. Fills in the action's counters, its skip
  * reason and, unless that is NULL, its `results`. */
-static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, unsigned flags)
+static int run_action(jobq_queue *queue, jobq_action *action, unsigned states, unsigned flags)
 {
     const size_t n = action->id_count;
     jobq__action_run run = {.queue = queue, .action = action};
     jobq__arena arena = {0};
-    id_retry call = {.retrier = {.run = &run,
-                                 .checker = {.queue = queue,
-                                             .flags = flags,
-                                             .is_selected = is_among_targets,
-                                             .context = &call}},
-                     .states = states,
-                     .targets = jobq__arena_alloc(&arena, n * sizeof(retry_target)),
-                     .count = n};
+    retry_call call = {.retrier = {.run = &run,
+                                   .checker = {.queue = queue,
+                                               .flags = flags,
+                                               .is_selected = is_among_targets,
+                                               .context = &call}},
+                       .states = states,
+                       .targets = jobq__arena_alloc(&arena, n * sizeof(retry_target)),
+                       .count = n};
     int *results = action->results ? action->results : jobq__arena_alloc(&arena, n * sizeof(int));
     int rc = call.targets && results ? 0 : jobq__error_nomem();
 
     for (size_t i = 0; i < n && rc == 0; i++)
         call.targets[i] = (retry_target){action->ids[i] ? action->ids[i] : "", &results[i]};
     if (rc == 0)
-        rc = retry_targets(&call);
+        rc = look_up_and_send(&call);
     if (rc == 0)
         jobq__error_clear();
     jobq__arena_free(&arena);
     return rc;
 }
 
+/* The entry point for a list of ids. Returns the number of retried jobs, or an error code. */
 int64_t jobq__retry_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
                         unsigned flags, int *results)
 {
     jobq_action action = {.ids = ids, .id_count = n, .results = results};
-    const int rc = retry_ids(queue, &action, states, flags);
+    const int rc = run_action(queue, &action, states, flags);
 
     return rc < 0 ? rc : action.affected;
 }
@@ -243,10 +251,10 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
 {
     jobq_action action = {.ids = &id, .id_count = 1};
 
-    retry_ids(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
+    run_action(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
     /* The failed retry may have used --fresh, which has further reasons to refuse a job. */
     if (!*action.skip_reason)
-        retry_ids(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
+        run_action(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
     if (*action.skip_reason)
         memcpy(out, action.skip_reason, JOBQ_SKIP_REASON_SIZE);
     else

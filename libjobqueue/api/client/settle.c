@@ -10,6 +10,9 @@
  * The stages are also used separately, for a job that is fetched but never reaches the application,
  * such as an expired one. Their parameter `worker` is the worker id under which the store has
  * reserved the job.
+ *
+ * settlement->result is the store's status code for the job. The handler's return value is encoded
+ * in the buffer res->result, and sent as settlement->stored_result.
  */
 #include "api/client/settle.h"
 
@@ -24,6 +27,13 @@
 #include "util/error.h"
 #include "util/fork.h"
 #include "util/rng.h"
+
+/* A reservation gets a worker id of its own when its job is handed to the application, and keeps it
+ * until the job is settled. */
+static bool is_held_by_application(const jobq__reservation *res)
+{
+    return res->worker_id[0] != '\0';
+}
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
@@ -73,12 +83,15 @@ static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
     const bool is_suspended = outcome == JOBQ_OUTCOME_SUSPENDED; /* as by the job's sleep() */
     /* A framework can name another cause, for example if it fails a job without running it. */
     const bool has_other_cause = disposition->cause != JOBQ__CAUSE_AS_REPORTED;
+    const bool was_given_back =
+        outcome == JOBQ_OUTCOME_UNSTARTED || outcome == JOBQ_OUTCOME_STOPPED ||
+        outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 
     if (own_counter >= 0)
         queue->counters[own_counter]++;
     else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
-    else if (!is_suspended && !has_other_cause) /* given back, for example before it started */
+    else if (was_given_back && !has_other_cause)
         queue->counters[JOBQ__COUNT_REQUEUED]++;
 
     /* A released or suspended job also runs again, but only a failed one counts as retried. */
@@ -140,12 +153,11 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
     return jobq__count_if_failed(res->queue, rc);
 }
 
-/* Stage 3: builds the settlement, with the error, log and result of the attempt. */
+/* Stage 3: builds the settlement, with the error, log and return value of the attempt. */
 void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
                                   const jobq__disposition *disposition, jobq_settlement *out)
 {
     jobq_job *job = &res->job;
-    const bool has_reached_application = res->worker_id[0] != '\0';
     jobq__ended_delivery ended = {.token = job->token,
                                   .id = jobq__slice_text(job->id),
                                   .queue = job->queue,
@@ -156,7 +168,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .outcome = outcome,
                                   .started_at_ms = job->delivered_at_ms,
                                   .revision = jobq__job_revision(job, outcome),
-                                  .started = has_reached_application,
+                                  .started = is_held_by_application(res),
                                   .failure_hook = !disposition->omits_failure_hook};
     char log[JOBQ__JOB_LOG_MAX];
 
@@ -175,7 +187,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         out->error = jobq__slice(NULL, 0);
 }
 
-/* Sends one settlement. Returns the result of the call; the store's answer for the job is in
+/* Sends one settlement. Returns 0 unless the whole call fails; the job's own status code is in
  * settlement->result. An exchange can also fetch jobs, but this one asks for none. */
 int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
 {
@@ -262,7 +274,7 @@ static void keep_worker_record_as_spare(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;
 
-    if (!res->worker_id[0])
+    if (!is_held_by_application(res))
         return;
     jobq__queue_release_spare_worker(queue);
     memcpy(queue->spare_worker.id, res->worker_id, sizeof(res->worker_id));

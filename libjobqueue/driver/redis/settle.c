@@ -52,9 +52,10 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-/* Whether the job's end must be written to the queue's event log. Other jobs may be waiting for it
- * if it counts towards a limit (RDS_GROUP) or belongs to a batch or chain (RDS_JOURNALED). */
-static bool must_report_end(uint8_t token_flags)
+/* Whether the job's end must be written to the queue's journal, the list of events from which
+ * workers learn that waiting jobs can start. That is so if the job counts towards a limit
+ * (RDS_GROUP), or belongs to a batch or chain (RDS_JOURNALED). */
+static bool needs_journal_entry(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
 }
@@ -63,7 +64,7 @@ static bool must_report_end(uint8_t token_flags)
 static bool needs_stored_job(const jobq_settlement *settlement, uint8_t token_flags)
 {
     if (settlement->op == JOBQ_OP_DONE)
-        return settlement->keep_ms > 0 || must_report_end(token_flags) ||
+        return settlement->keep_ms > 0 || needs_journal_entry(token_flags) ||
                token_flags & (RDS_UNIQUE | RDS_RESCUED);
     return settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_PROGRESS;
 }
@@ -113,10 +114,18 @@ static void assign_stream(rds_settle_batch *batch, jobq_settlement *settlement, 
  * later. */
 
 /* For a done job that is not kept: returns the cheapest operation that removes everything stored
- * for it, and writes the data of that operation. */
+ * for it, and writes the data of that operation. From the most work to the least:
+ *
+ *     RDS_OP_DELETE_   besides deleting the job, the script     data
+ *     COORDINATED      writes a journal entry                   the return value, if needed
+ *     WITH_KEY         removes a unique key or rescue record    none
+ *     WITH_DETAIL      removes errors, history and id mapping   the job's id
+ *     PLAIN            does nothing                             the job's id
+ *
+ * The last two get the id so that the script need not read the job. */
 static int encode_deletion(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    if (must_report_end(flags)) {
+    if (needs_journal_entry(flags)) {
         if (flags & RDS_JOURNALED && settlement->stored_result.p) {
             jobq__buf_addc(out, '='); /* distinguishes an empty result from none */
             jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);

@@ -83,10 +83,13 @@ static int release_claim(sqlite_store *store, int64_t queue_id, jobq_kv_commit *
     return rc;
 }
 
-/* Applies the commit, unless the data on which it is based may have changed: another process has
- * taken the claim, or the optional key `expected` has another value. (An application's transaction
- * can write that key without the claim.) Both cases set commit->result to
- * JOBQ_COMMIT_CLAIM_LOST. */
+/* Applies the commit, unless the data on which it is based may have changed. Two cases set
+ * commit->result to JOBQ_COMMIT_CLAIM_LOST instead:
+ *
+ * - Another process has taken the claim.
+ * - An optional compare-and-swap fails: commit->expected has a key and the value that the caller
+ *   read, and the stored value now differs. For example, the caller saw that a batch's id was free,
+ *   but an application has since used it in its own transaction, which needs no claim. */
 static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
 {
     sqlite_queue_state queue;
@@ -121,6 +124,8 @@ static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
 /* Whether the commit does more than release the claim. Only then is it worth a sync to disk. */
 static bool has_changes(const jobq_kv_commit *commit)
 {
+    /* The commit deletes the journal's processed `entries` and `arrivals` (notices that new jobs
+     * wait for a limit), and appends `messages` for a later run of the coordinator. */
     const size_t journal_changes =
         commit->entry_count + commit->arrival_count + commit->message_count;
     const size_t job_changes = commit->push_count + commit->move_count + commit->admission_count;

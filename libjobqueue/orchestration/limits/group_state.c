@@ -12,10 +12,22 @@
  *
  * The group with the lowest turn is served next (stride.h), so a round reads only the start of
  * the index. The keys of an idle group are deleted.
+ *
+ * A group's blocked jobs wait in lists called "lanes". All start in its "base lane". If the job
+ * name Export has its own limit, acme's exports move aside so that its mails can pass them:
+ *
+ *     lane     jobs               waits for                   a round finds it through
+ *     base     Mail, Mail, Mail   acme's limit                the RUNNABLE index
+ *     Export   Export, Export     acme's and Export's limit   Export's wait list (wait_list.h)
+ *
+ * A lane that needs a wait list is "conditional". That includes the base lane while it has to let
+ * more urgent jobs go first.
  */
 #include "orchestration/limits/group_state.h"
 
 #define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
+
+enum { NOT_INDEXED = 0 }; /* the runnable_turn of a group that has no RUNNABLE key */
 
 jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group)
 {
@@ -43,30 +55,26 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Adds, moves or deletes the group's key in the RUNNABLE index. runnable_turn is the turn in the
- * stored key, or 0 if there is no key.
- *
- * A group's blocked jobs wait in "lanes", and all start in the lane group->base. If the job name
- * Export has its own limit, acme's exports move to another lane, so that they do not hold up its
- * other jobs. RUNNABLE covers only the base lane. A "conditional" lane, which waits for such a
- * limit or for more urgent jobs, is in another index instead (wait_list.h). */
+/* Adds, moves or deletes the group's key in the RUNNABLE index. Serving a group advances
+ * group->turn, so group->runnable_turn remembers the turn under which the key is stored. */
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
                              !jobq__lane_is_conditional(&group->base);
-    const int64_t turn = is_runnable ? group->turn : 0;
+    const int64_t old_turn = group->runnable_turn;
+    const int64_t new_turn = is_runnable ? group->turn : NOT_INDEXED;
 
-    if (turn == group->runnable_turn)
+    if (new_turn == old_turn)
         return;
-    if (group->runnable_turn) {
-        jobq__txn_delete(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
+    if (old_turn != NOT_INDEXED) {
+        jobq__txn_delete(txn, jobq__runnable_key(txn, old_turn, group->name));
         queue->runnable_groups--;
     }
-    if (turn) {
-        jobq__txn_put(txn, jobq__runnable_key(txn, turn, group->name), jobq__slice_text(""));
+    if (new_turn != NOT_INDEXED) {
+        jobq__txn_put(txn, jobq__runnable_key(txn, new_turn, group->name), jobq__slice_text(""));
         queue->runnable_groups++;
     }
-    group->runnable_turn = turn;
+    group->runnable_turn = new_turn;
 }
 
 /* Returns the group's name, which follows the byte for the kind of key. */
@@ -83,7 +91,7 @@ void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
 
 bool jobq__group_has_room(const jobq__group_state *group)
 {
-    return !group->unreadable && jobq__usage_room(&group->usage) > 0;
+    return group->unreadable == NULL && jobq__usage_room(&group->usage) > 0;
 }
 
 /* `arrived` and `taken` are running totals of the jobs that have entered and left the base lane. */
@@ -97,8 +105,9 @@ void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t t
 /* Corrects the number of jobs in the base lane to `count`, for example after blocked jobs were
  * deleted. Correcting 10 arrived and 4 taken to 2 jobs gives 12 arrived and 10 taken.
  *
- * The totals must never decrease. A later round may still get the store's report "the lane was
- * empty when `arrived` was 10", and raise `taken` to 10. That must not hide the 2 jobs. */
+ * Lowering `arrived` to 6 would be wrong. When the store finds a lane empty, it logs an event such
+ * as "the first 10 arrivals are gone". A later round reads that and raises `taken` to 10
+ * (journal.c). The 2 jobs count as new arrivals, so that an event still unread cannot hide them. */
 void jobq__group_recount(jobq__group_state *group, int64_t count)
 {
     if (group->arrived - group->taken != count)
@@ -122,6 +131,8 @@ bool jobq__group_state_decode(jobq__txn *txn, jobq_slice value, const jobq__rule
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
 }
 
+/* If a record is damaged, the result's `unreadable` is a text that names it for error messages.
+ * Such a group admits no jobs and is not saved. */
 jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
                                          jobq_slice name)
 {
@@ -136,6 +147,8 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
     return group;
 }
 
+/* Writes the GROUP record. It is built in the transaction's one encoding buffer, whose contents
+ * jobq__txn_sealed returns with a checksum. */
 void jobq__group_state_put(jobq__txn *txn, jobq_slice key, const jobq__group_state *group)
 {
     jobq__buf *value = jobq__txn_encoder(txn);
@@ -146,7 +159,7 @@ void jobq__group_state_put(jobq__txn *txn, jobq_slice key, const jobq__group_sta
     jobq__encode_int(value, group->runnable_turn);
     jobq__lanes_encode(value, &group->base);
     jobq__usage_encode(value, &group->usage);
-    jobq__txn_update(txn, key, jobq__txn_sealed(txn)); /* `value` with a checksum */
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
 static bool has_blocked_jobs(const jobq__group_state *group)
@@ -165,7 +178,7 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     const bool has_waiting = has_blocked_jobs(group);
     const bool is_active = has_waiting || !jobq__usage_is_zero(&group->usage);
 
-    if (group->unreadable)
+    if (group->unreadable != NULL)
         return;
     update_runnable_key(txn, queue, group);
     jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,

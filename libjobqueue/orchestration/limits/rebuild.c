@@ -4,9 +4,17 @@
  * There is one record for each group of jobs, such as a customer's, and one with the queue's
  * totals.
  *
- * The queue's record is computed from those of its groups. A group's record is computed from its
- * "blocked" jobs, those that wait for a limit. A group is "runnable" if it could start another job,
- * and its "turn" is its place in line (group_state.h).
+ * A group's record is computed from its "blocked" jobs, those that wait for a limit. The queue's
+ * record is computed from those of its groups, for example:
+ *
+ *     record      admitted   unstarted   runnable_turn
+ *     "acme"      1          1           70
+ *     "globex"    2          0           0
+ *     the queue   3          1           (2 active groups, 1 runnable, resumes at turn 70)
+ *
+ * `admitted` counts the ready and reserved jobs, for concurrency limits. `unstarted` counts those
+ * that a rate limit has let through but that have yet to start. A group is "runnable" if it could
+ * start another job. runnable_turn is then its place in line (lowest first), and otherwise 0.
  */
 #include "orchestration/limits/rebuild.h"
 
@@ -14,13 +22,23 @@
 
 #include "orchestration/limits/group_state.h"
 
-static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__queue_state *queue)
+#define ASSUMED_BLOCKED_JOBS (JOBQ__RECORD_NUMBER_MAX / 2)
+
+/* Returns false if the group's record is damaged. The decoder also takes the configured limit, but
+ * an empty one will do, because nothing here asks whether the group has room. */
+static bool decode_counters(jobq__txn *txn, jobq_slice record, jobq__group_state *group)
 {
     const jobq__rule no_limit = {0};
+
+    return jobq__group_state_decode(txn, record, &no_limit, group);
+}
+
+static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__queue_state *queue)
+{
     jobq__group_state group = {.name = jobq__key_group(record->key)};
 
     queue->active_groups++;
-    if (!jobq__group_state_decode(txn, record->value, &no_limit, &group))
+    if (!decode_counters(txn, record->value, &group))
         return;
     if (group.runnable_turn > 0) {
         queue->runnable_groups++;
@@ -37,9 +55,10 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* The record also said which limits have waiting jobs. To restore that, workers will visit
-     * every group, starting at the name "", and check its index entries. may_undercount keeps the
-     * usage from becoming negative when a job ends that the new totals do not include. */
+    /* Workers find waiting jobs through indexes, such as "the groups with a blocked Export job",
+     * which the damaged record listed. scan_from and has_damaged_index make them visit every group,
+     * from the first name on, and restore its index entries. may_undercount keeps the usage from
+     * becoming negative when a job ends that the new totals do not include. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .has_damaged_index = true,
                                .lanes = {.txn = txn},
@@ -53,8 +72,9 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         jobq__queue_state_put(txn, &queue);
 }
 
-/* Recreates the group's lanes, which divide its blocked jobs by the limits on names, tags and
- * arguments (`selectors`) that they wait for. A job has these as a suffix of its group name. */
+/* Recreates the group's "lanes", the lists in which its blocked jobs wait. If the job name Export
+ * has its own limit, acme's exports have one lane, and its other jobs are in the lane group->base.
+ * An export's stored group is then "acme" plus a suffix, `selectors`, that identifies the limit. */
 static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
@@ -84,7 +104,7 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),
-                               .arrived = JOBQ__RECORD_NUMBER_MAX / 2,
+                               .arrived = ASSUMED_BLOCKED_JOBS,
                                .turn = 1,
                                .usage = {.may_undercount = true}};
 
@@ -96,10 +116,9 @@ static void rebuild_group(jobq__txn *txn, jobq_slice key)
 static void reset_group_if_unreadable(jobq__txn *txn, jobq_slice name)
 {
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, name);
-    const jobq__rule no_limit = {0};
     jobq__group_state group = {.name = name};
 
-    if (!jobq__group_state_decode(txn, jobq__txn_get(txn, key), &no_limit, &group))
+    if (!decode_counters(txn, jobq__txn_get(txn, key), &group))
         rebuild_group(txn, key);
 }
 

@@ -32,7 +32,10 @@ enum { JOBQ__INLINE_MAX_INFLIGHT = 32 };
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
     jobq__scheduler *scheduler;
-    jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT]; /* memory for the scheduler's jobs */
+    /* The scheduler tracks each job that it holds in a jobq__inflight. That points to one of these
+     * for the job's id, name and counters. They are separate because a worker with child processes
+     * keeps them in shared memory, to survive a crash. */
+    jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
 
     /* The running job */
     jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
@@ -82,17 +85,25 @@ void jobq__inline_wait(jobq__scheduler *scheduler, bool watch_store, int64_t wai
 
 /* ---- stop.c ---------------------------------------------------------------------------------- */
 
-/* Makes the worker notice that a stop was requested with jobq__control_block_stop, even while a
- * handler runs. May be called from any thread. */
-void jobq__inline_stop(jobq_worker *worker);
-/* Stops the worker because a database connection of the application is no longer usable. */
-void jobq__inline_abandon_connection(jobq_worker *worker);
+/* None of these functions waits for the worker to stop. The loop ends when it sees the request. */
+
+/* An orderly stop comes from a signal or from the application. Both lead to begin_drain. */
+
 /* Acts on the signals that have arrived: stops, pauses, resumes or logs the status. */
 void jobq__inline_handle_signals(struct jobq__inline *state);
-/* Starts the time that the running job has to finish after a stop request. */
+/* Alerts the worker to the application's request, even while a handler runs. Record the request
+ * first, with jobq__control_block_stop. May be called from any thread. */
+void jobq__inline_stop(jobq_worker *worker);
+/* Starts the grace period (the option `drain`), after which the running job is interrupted. */
 void jobq__inline_begin_drain(struct jobq__inline *state);
-/* Stops the worker because the application's state is unknown. `reason` is a JOBQ__STOP_*. */
+
+/* The worker also stops when a job has left the process unfit to run another. */
+
+/* Requests such a stop, for example after a timeout cut a handler short. `reason` is a
+ * JOBQ__STOP_* value. */
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason);
+/* Requests such a stop because a database connection of the application is no longer usable. */
+void jobq__inline_abandon_connection(jobq_worker *worker);
 
 /* ---- job.c: the running job ------------------------------------------------------------------ */
 

@@ -8,8 +8,10 @@
  * fetches keep up to date, shows both. A round must wait while another process has the queue's
  * claim, a lock that expires.
  *
- * Times in queue->status are on the store's clock. The worker's own deadlines and scheduler->now_ms
- * are monotonic. `i` is always an index into scheduler->queues.
+ * There are two clocks. Names with `store`, and the times in queue->status, use the store's. Names
+ * with `mono`, scheduler->now_ms and the worker's deadlines use the local monotonic clock.
+ *
+ * `i` is always an index into scheduler->queues.
  */
 #include "worker/scheduler/rounds.h"
 
@@ -21,7 +23,12 @@
 #include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/run_round.h"
 
+enum { NEVER = 0 }; /* in place of a time, on either clock */
+
 enum {
+    /* While fetched jobs wait, a queue rests for this many times the duration of its last round.
+     * Its rounds then take at most a third of the worker's time. */
+    REST_FACTOR = 2,
     STATUS_POLL_MS = 1000, /* the maximum age of a queue's status in a busy worker */
     /* A worker with stop_when_empty waits for a pending round, unless more than this many have
      * failed in a row. */
@@ -43,8 +50,8 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
-/* Whether a round is due, or could unblock jobs that this worker wants. */
-static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
+/* Whether a round would have something to do, such as to fire a timer or unblock wanted jobs. */
+static bool has_pending_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
 
@@ -58,7 +65,7 @@ static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t sto
     return queue->status.due_at_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS;
 }
 
-/* Returns the store time of the next round for a queue that has no work now, or 0 for never.
+/* Returns the store time of the next round for a queue that has no work now, or NEVER.
  * Normally that is when its next timer is due. "Periodic" rounds run earlier in two cases:
  * - If the store's clock is set back by an hour, a timer would fire an hour late, and only a round
  *   corrects it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once
@@ -68,32 +75,35 @@ static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t sto
 static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
                               int64_t store_now_ms)
 {
-    const int64_t due_ms = queue->status.due_at_ms;
-    const int64_t periodic_ms =
+    const int64_t due_store_ms = queue->status.due_at_ms;
+    const int64_t periodic_store_ms =
         queue->last_round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
 
-    if (due_ms == 0 && !is_paused)
-        return 0;
-    if (periodic_ms <= store_now_ms || clock_was_set_back(queue, store_now_ms))
+    if (due_store_ms == NEVER && !is_paused)
+        return NEVER;
+    if (periodic_store_ms <= store_now_ms || clock_was_set_back(queue, store_now_ms))
         return store_now_ms;
-    return due_ms > 0 && due_ms < periodic_ms ? due_ms : periodic_ms;
+    return due_store_ms > 0 && due_store_ms < periodic_store_ms ? due_store_ms : periodic_store_ms;
 }
 
-/* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or 0
- * for never. A round waits for the end of this worker's backoff and of another process's claim. */
+/* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or
+ * NEVER. A round waits for the end of this worker's backoff and of another process's claim. */
 static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-    const jobq_queue_status *status = &queue->status;
-    const int64_t at_ms = has_work(scheduler, i, store_now_ms)
-                              ? store_now_ms
-                              : timer_round_at(queue, scheduler->pauses->paused[i], store_now_ms);
-    const int64_t retry_ms = store_now_ms + (queue->retry_at_ms - scheduler->now_ms);
-    const int64_t earliest_ms = jobq__max(retry_ms, status->claimed_until_ms);
+    const int64_t backoff_left_ms = queue->retry_at_ms - scheduler->now_ms;
+    const int64_t allowed_store_ms =
+        jobq__max(store_now_ms + backoff_left_ms, queue->status.claimed_until_ms);
+    int64_t wanted_store_ms = store_now_ms;
 
-    return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
+    if (!has_pending_work(scheduler, i, store_now_ms))
+        wanted_store_ms = timer_round_at(queue, scheduler->pauses->paused[i], store_now_ms);
+    if (wanted_store_ms == NEVER)
+        return NEVER;
+    return jobq__max(wanted_store_ms, allowed_store_ms);
 }
 
+/* Whether to run a round now. Pending work may have to wait, and a periodic round needs none. */
 static bool is_round_due(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     return next_round_at(scheduler, i, store_now_ms) == store_now_ms;
@@ -105,6 +115,19 @@ bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
            scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
+}
+
+/* Returns the monotonic time at which to run a round that is due in `wait_ms`. */
+static int64_t round_deadline(const jobq__scheduler *scheduler,
+                              const jobq__coordinated_queue *queue, int64_t wait_ms)
+{
+    const int64_t due_mono_ms = scheduler->now_ms + wait_ms;
+    const int64_t rested_mono_ms =
+        queue->round_ended_mono_ms + REST_FACTOR * queue->round_duration_ms;
+
+    if (due_mono_ms < rested_mono_ms && jobq__rounds_yields_to_jobs(scheduler))
+        return rested_mono_ms;
+    return due_mono_ms;
 }
 
 /* Returns the monotonic time at which the queue's status must be read again.
@@ -121,32 +144,27 @@ static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
 }
 
 /* Fills the input from which policy.c chooses the worker's next action: when the next round and the
- * next status poll are due (0 = never), and whether a worker that stops on empty queues must first
+ * next status poll are due, and whether a worker that stops on empty queues must first
  * wait for a round. */
 void jobq__rounds_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
-    input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
+    input->deadlines.round_at_ms = input->deadlines.status_at_ms = NEVER;
     input->fetch.round_pending = false;
     for (size_t k = 0; k < scheduler->active->count; k++) {
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-        const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
-        /* While fetched jobs wait to be dispatched, each round is followed by a pause of twice its
-         * duration. */
-        const int64_t earliest_ms = queue->round_ended_mono_ms + 2 * queue->round_duration_ms;
-        int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
+        const int64_t round_store_ms = next_round_at(scheduler, i, store_now_ms);
 
-        if (at_mono_ms < earliest_ms && jobq__rounds_yields_to_jobs(scheduler))
-            at_mono_ms = earliest_ms;
-        if (at_ms > 0)
-            jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
+        if (round_store_ms != NEVER)
+            jobq__keep_earliest(&input->deadlines.round_at_ms,
+                                round_deadline(scheduler, queue, round_store_ms - store_now_ms));
         if (!scheduler->pauses->paused[i])
             jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
         input->fetch.round_pending |=
-            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, store_now_ms);
+            queue->failures <= MAX_AWAITED_FAILURES && has_pending_work(scheduler, i, store_now_ms);
     }
 }
 
@@ -186,7 +204,7 @@ void jobq__rounds_run_due(jobq__scheduler *scheduler)
         }
         if (!is_round_due(scheduler, i, store_now_ms))
             continue;
-        if (!has_work(scheduler, i, store_now_ms)) {
+        if (!has_pending_work(scheduler, i, store_now_ms)) {
             periodic_rounds++;
             if (periodic_rounds > MAX_PERIODIC_ROUNDS)
                 continue;

@@ -14,8 +14,9 @@
 -- include: fast_path_settle.sql
 -- include: fast_path_reserve.sql
 
--- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a job could not be
--- settled, and DECLINED that the case needs separate statements.
+-- The fast path commits only if its result is OK. After DECLINED, the caller starts again with the
+-- separate statements. After MISMATCH (a job could not be settled) it does the same, but settles
+-- the jobs one by one. MISMATCH may therefore overwrite DECLINED.
 -- constant: FAST_PATH_OK = 0
 -- constant: FAST_PATH_MISMATCH = 1
 -- constant: FAST_PATH_DECLINED = 2
@@ -36,15 +37,18 @@ v_any_ready        -- whether :queues have a ready job
 -- name: fast_exchange
 -- Returns one result set of reserved jobs per queue, and then FAST_PATH_* with the status.
 --
--- Who is calling, and when the server started, which extends all leases:
+-- When the database server started, and who is calling. No lease expires until one lease period
+-- after that start, so that workers have time to reconnect:
 -- params: server_start, worker_id
--- What to reserve (fast_path_reserve.sql):
+-- What to reserve: the queues' names, their positions in the caller's list, the limits on jobs and
+-- payload bytes, and a random number from which each reservation gets its id (nonce):
 -- params: queues, queue_indexes, max_jobs, max_bytes, nonce_base
 -- The jobs that the worker has started, or NULL to keep the stored list:
 -- params: running
 -- The queues for which to report whether their limits, schedules or batches need work, or NULL:
 -- params: queue_list
--- What to settle (fast_path_settle.sql):
+-- What to settle: the jobs' primary keys, their nonces, their number, whether all are plain (see
+-- step 3), whether each has completed or only started, and their return values:
 -- params: seqs, nonces, settle_count, all_plain, ops, results
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
@@ -53,6 +57,8 @@ BEGIN NOT ATOMIC
 
     -- 1. Read the status.
     SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
+    -- Also clear two session variables for step 4: @jobqueue_seqs lists the jobs that it chooses,
+    -- and @jobqueue_bytes adds up their sizes.
     SET v_wanted = :max_jobs,
         {set_no_jobs_chosen};
 
@@ -91,6 +97,9 @@ BEGIN NOT ATOMIC
         END IF;
 
         -- 4. Reserve jobs. The section in [brackets] is repeated for each element of :queues.
+        -- choose_and_send_jobs is a SELECT that locks ready jobs, returns them to the client and
+        -- adds them to the two session variables. The other three fragments read those variables,
+        -- and reserve_chosen_jobs is one UPDATE that assigns the listed jobs to the worker.
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
                 {choose_and_send_jobs(:queues, :queue_indexes, v_wanted)};
