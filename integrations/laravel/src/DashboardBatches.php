@@ -83,7 +83,11 @@ final class DashboardBatches
         return [
             'id' => $id,
             'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
-            'error' => $row && !$this->hidesErrors ? mb_scrub(Str::before($row->exception, "\n")) : null,
+            'error' => match (true) {
+                $row === null => null, // The job has been retried or deleted.
+                $this->hidesErrors => 'Hidden',
+                default => mb_scrub(Str::before($row->exception, "\n")),
+            },
             // Only a failed job that was read from jobqueue's own store (a "dead" job) has a reason. See FailedJobs.
             'is_dead' => isset($row->reason),
         ];

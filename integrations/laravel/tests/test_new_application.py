@@ -108,6 +108,15 @@ def test_the_dashboard_shows_batches(app):
     assert site.request("", "/api/batches/unknown")[0] == 404
 
 
+def test_a_hidden_error_does_not_make_the_job_of_a_batch_look_retried(app):
+    app.artisan("jobqueue:install")
+    app.on_boot("config(['jobqueue.dashboard.hide_payloads' => true]);")
+    batch = app.php("echo Bus::batch([job('a', fn () => throw new Error)])->dispatch()->id;")
+    app.work()
+    [job] = json.loads(Site(app).request("", f"/api/batches/{batch}")[1])["failed_jobs"]
+    assert job["error"] == "Hidden"
+
+
 def test_the_dashboard_does_not_retry_the_jobs_of_a_cancelled_batch(app):
     app.artisan("jobqueue:install")
     (app.skeleton / "routes/web.php").write_text(
