@@ -2,14 +2,18 @@
  *
  * Implements "jobqueue retry ID...": retries dead jobs and ends the delay of delayed ones.
  *
- * 1. Look up each id. The id of a "flow" (a chain, batch or graph) stands for all its dead jobs.
- * 2. Refuse the jobs that would not run anyway, for example because their batch is cancelled.
- * 3. Tell the store to retry the others.
+ * This file looks up the ids, and passes their jobs to a jobq__retrier (retrier.h). That checks
+ * each job, refuses those that would not run anyway, and sends the others to the store. Each id
+ * gets a result:
  *
- * A jobq__retrier (retrier.h) does steps 2 and 3. Its member `checker` has the settings for step 2.
+ *     the id of                          effect                      result
+ *     a dead job                         retried                     0
+ *     a dead job of a cancelled batch    refused                     JOBQ_EINVAL
+ *     a running or unknown job           none                        JOBQ_ENOTFOUND
+ *     a flow (a chain, batch or graph)   its dead jobs are retried   0, unless one is refused
  *
- * Each id gets a result: 0, JOBQ_ENOTFOUND if there is no such dead or delayed job, or the code of
- * a refusal. A jobq_action holds the request, and receives the totals and the reason for a refusal.
+ * A jobq_action holds both the request and the report for the operator. The report counts retried
+ * jobs as `affected`. It calls refused jobs "skipped", and explains them in `skip_reason`.
  */
 #include "api/admin/retry.h"
 
@@ -58,8 +62,9 @@ static int compare_ids_then_positions(const void *left, const void *right)
     return order ? order : (a->result > b->result) - (a->result < b->result);
 }
 
-/* Whether the job's id is among the given ones. A job that another has started is retried only
- * if that parent will wait for it, so the checker asks whether a dead parent is retried too. */
+/* A callback for the retrier's check. Suppose that Order has started the child job Pack, and both
+ * are dead. Pack alone is refused, because nobody would wait for its result. The check therefore
+ * asks whether Order is being retried too. */
 static bool is_among_targets(const void *context, const jobq_info *job)
 {
     const retry_call *call = context;
@@ -116,7 +121,6 @@ static int retry_flow_page(void *context, jobq_update_params *page)
     return rc;
 }
 
-/* Handles the id of a flow (a chain, batch or graph), which stands for all its dead jobs. */
 static int retry_flow(retry_call *call, const retry_target *target)
 {
     const jobq_update_params update = {.action = JOBQ_UPDATE_RETRY,
@@ -220,8 +224,9 @@ static bool is_never_selected(const void *context, const jobq_info *job)
     return false;
 }
 
-/* Retries a job that the caller has read, optionally with a new payload. A refusal is an error here
- * (JOBQ_EUNSUPPORTED), because there is no report. */
+/* Retries a job that the caller has read, optionally with a new payload. If the job has run since
+ * that read, its `fence` (delivery count) differs, and the store leaves it alone. The caller gets
+ * no report, so this and any refusal are returned as JOBQ_EUNSUPPORTED. */
 int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit edit, unsigned flags)
 {
     jobq_action action = {0};
@@ -252,7 +257,7 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
     jobq_action action = {.ids = &id, .id_count = 1};
 
     run_action(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
-    /* The failed retry may have used --fresh, which has further reasons to refuse a job. */
+    /* The retry may have used --fresh (discard the job's progress), which refuses more jobs. */
     if (!*action.skip_reason)
         run_action(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
     if (*action.skip_reason)

@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes SQL for a view. A view is the queue handle that using() returns, which writes through
- * the application's own database connection (view.c).
+ * Executes SQL on the application's own database connection, so that a push can be part of its
+ * transaction. The queue handle that does this, as from $queue->using($pdo), is a "view" (view.c).
  *
- * The store's driver supplies the SQL. A callback in PHP or Python executes it, and reports each
- * value of the result as text through jobq_rows_add. After an operation's first error, its further
- * statements are skipped. view_sql.h has an example.
+ * `op` is one operation, such as a push. Each of its statements takes these steps:
+ *
+ * 1. jobq__view_bind* collect the parameters in op->params.
+ * 2. jobq__view_run has the store's driver qualify the table names. SQL that is already final, such
+ *    as that which a caller has assembled in op->text, goes to jobq__view_run_text instead.
+ * 3. jobq__view_execute passes the statement to a callback in PHP or Python, which runs it.
+ * 4. The callback reports each value as text to jobq_rows_add. The result is a flat list: the rows
+ *    (1, 'a') and (2, 'b') become "1", "a", "2", "b".
+ * 5. The caller reads the list by index. Here jobq__view_value(op, 3) is "b".
+ *
+ * op->error keeps the first error. After it, statements are skipped and results are empty, so
+ * callers need not check each step.
  */
 #include "core/client/view_sql.h"
 
@@ -53,8 +62,7 @@ bool jobq__view_has_room(const jobq__view_op *op, size_t count)
     return count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
 }
 
-/* Lets the store's driver build params->statement, either by qualifying the table names in
- * params->sql, or as the statement that stores the job params->push. */
+/* Has the driver build params->statement. `parent` is the handle on which using() was called. */
 static void build_statement(jobq__view_op *op, jobq_tx_params *params)
 {
     const jobq__store *store = op->connection->parent->store;
@@ -65,6 +73,7 @@ static void build_statement(jobq__view_op *op, jobq_tx_params *params)
         jobq__view_keep_error(op, store->driver->tx_statement(op->connection->builder, params));
 }
 
+/* Replaces steps 1 and 2 for storing a job: the driver supplies both the SQL and its parameters. */
 jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item)
 {
     jobq_tx_params params = {.push = item};
@@ -73,8 +82,6 @@ jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item)
     return params.statement;
 }
 
-/* Passes a statement to the application's callback, and leaves its result in op->rows. Clears the
- * collected text and parameters for the next statement. */
 void jobq__view_execute(jobq__view_op *op, jobq_statement statement)
 {
     const jobq__view_connection *connection = op->connection;

@@ -3,12 +3,20 @@
  * Encodes settlements, the outcomes that a worker reports for its jobs, as parameters of the stored
  * function exchange().
  *
- * A settlement names its reservation by a token, which consists of the job's primary key (seq) and
- * a random number that the jobs of one fetch share (nonce). There are two formats:
- * - The short format is for the common case, a completion that only deletes its job. It has just
- *   the token and the handler's result, which the job's chain or batch may need.
- * - The full format has all fields. It can include a failure-hook job, the internal job that runs
- *   the application's `failed` callback for a dead job.
+ * A settlement names its job by a token: the job's primary key (seq), and a random number that the
+ * jobs of one fetch share (nonce). Most jobs succeed and only have to be deleted, so they use a
+ * short format. If jobs 7 and 9 of fetch 55 are done, and 8 and 10 must be retried, the arrays are:
+ *
+ *     short   seqs      [7, 9]
+ *             nonces    [55, 55]
+ *             results   NULL, or what the two handlers have returned
+ *     full    numbers   [8, 55, RETRY, ..., 10, 55, RETRY, ...]   PG_FIELD_COUNT for each job
+ *             errors    [that of 8, that of 10]                   and five more such arrays
+ *     hooks   numbers   NULL
+ *             strings   NULL
+ *
+ * A hook is an internal job that runs the application's `failed` callback for a dead job. It is
+ * pushed together with that job's settlement.
  */
 #include <stddef.h>
 
@@ -85,8 +93,8 @@ static void add_short_results(pgsql_params *args, const settlement_list *list)
             jobq__pgsql_append_slice(args, list->items[i].stored_result);
 }
 
-/* The server applies a series of consecutive, similar settlements together. Returns whether this
- * one is the last of its series. */
+/* Consecutive full settlements form a "series" if they differ only in details such as the delay and
+ * the error, like 8 and 10 above. The server applies them together when it reaches the last. */
 static bool ends_series(const settlement_list *list, size_t index)
 {
     size_t next = index + 1;

@@ -1,21 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
  * Updates a flow (a chain, batch or graph of jobs, its "members") when something has happened to
- * one of its jobs. jobq__flow_apply_job_event, at the end, handles these events:
+ * one of its jobs. The entry point, jobq__flow_apply_job_event, is at the end.
  *
- *     DONE           store the member's result, and start the members that waited for it
- *     DEAD           the job has failed for good: count it, and trigger the `catch` callback
- *     CLEARED        it was deleted from its queue: a failure, unless the flow is "stopped"
- *                    (cancelled or abandoned) or the job's data was erased
- *     RETRIED        a dead job runs again: take its failure back
- *     DEAD_DELETED   a dead job was deleted: the flow need no longer be kept for its retry
+ * The flow has counters (flow->summary) and stores a result for each member that has ended:
  *
- * A member that ends without a result gets a marker instead, such as JOBQ__RESULT_OF_FAILED. If
- * the flow has a `parent`, its members are child jobs for which that job waits.
+ *     event          the job                      counters               result
+ *     DONE           has succeeded                done + 1               its return value
+ *     DEAD           has failed for good          failed + 1, dead + 1   RESULT_OF_FAILED
+ *     CLEARED        was deleted from its queue   failed + 1             RESULT_OF_FAILED
+ *     RETRIED        was dead, and runs again     failed - 1, dead - 1   deleted
+ *     DEAD_DELETED   was dead, and is deleted     dead - 1               unchanged
  *
- * `flow->summary` has the flow's state and counters. `updater` is the state of the current
- * transaction, and collects follow-up tasks (updater.h). Functions return no errors, because the
- * transaction (`txn`) keeps the first one.
+ * `dead` thus counts the failed jobs that can still be retried. A member counts as `skipped`
+ * instead if it was erased, or did not run because the flow is "stopped" (cancelled or abandoned).
+ *
+ * A flow can have a `parent`. Suppose that the job Order starts the child jobs Pack and Bill as a
+ * batch, and waits for them:
+ *
+ * - When both have ended, Order gets their results and errors (is_reported).
+ * - If Order stops waiting before that, they are cancelled (is_withdrawn).
+ * - If Order is retried, so are its dead children, except those that were cancelled on purpose.
+ *
+ * `updater` holds the transaction and its follow-up tasks. Functions return no errors, because the
+ * transaction keeps the first one.
  */
 #include "orchestration/flows/job_events.h"
 
@@ -101,11 +109,11 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Called when a dead member is retried. If it is a child job, its parent may no longer wait for it.
- * This sets a timer that checks the parent, and cancels the child again if it is unwanted.
+/* If Pack is retried on its own, Order may no longer wait for it. This sets a timer that checks the
+ * parent, and cancels an unwanted child.
  *
- * If the parent was told of the failure (is_reported), it has probably failed too. An operator may
- * retry first the child and then the parent, so the check is delayed to leave time for that. */
+ * If Order was told of Pack's failure, it has probably failed too. The check is then delayed, to
+ * give the operator time to retry Order as well. */
 static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
 {
     if (flow->summary.is_reported)
@@ -126,11 +134,8 @@ static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow
     jobq__txn_delete(updater->txn, result_key(updater->txn, event));
 }
 
-/* Counts a dead job, and stores a key for it.
- *
- * Retrying a parent retries its dead children, except those that were cancelled on purpose, which
- * `cancelled` counts. A child that was cancelled only because its parent stopped waiting
- * (is_withdrawn) is not one of them. The key's value is empty unless the job is in that count. */
+/* Counts a dead job, and stores a key for it. The value "c" marks a job that was cancelled on
+ * purpose, and not merely because its parent stopped waiting. */
 static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     const int64_t reason = event->count; /* what that field holds in a DEAD event */

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
  * Rebuilds the stored counters behind concurrency and rate limits when their record is damaged.
- * There is one record for each group of jobs, such as a customer's, and one with the queue's
- * totals.
  *
- * A group's record is computed from its "blocked" jobs, those that wait for a limit. The queue's
- * record is computed from those of its groups, for example:
+ * A job with a limit is "blocked" until a worker admits it, that is, makes it ready. Each group of
+ * jobs, such as a customer's, has a record of how much of its limit is in use. One more record has
+ * the queue's totals:
  *
  *     record      admitted   unstarted   runnable_turn
  *     "acme"      1          1           70
  *     "globex"    2          0           0
- *     the queue   3          1           (2 active groups, 1 runnable, resumes at turn 70)
+ *     the queue   3          1           (2 active groups, 1 runnable)
  *
- * `admitted` counts the ready and reserved jobs, for concurrency limits. `unstarted` counts those
- * that a rate limit has let through but that have yet to start. A group is "runnable" if it could
- * start another job. runnable_turn is then its place in line (lowest first), and otherwise 0.
+ * Concurrency limits count the `admitted` jobs, and rate limits need those that are still
+ * `unstarted`. Acme is "runnable": it could start another job, and its place in line is turn 70.
+ * The lowest turn is served first.
+ *
+ * The queue's record is rebuilt by adding up the groups. A group's record starts again from zero,
+ * and so forgets the jobs that are already admitted. In both cases, may_undercount keeps the
+ * counters from becoming negative when an uncounted job ends.
  */
 #include "orchestration/limits/rebuild.h"
 
@@ -55,10 +58,8 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* Workers find waiting jobs through indexes, such as "the groups with a blocked Export job",
-     * which the damaged record listed. scan_from and has_damaged_index make them visit every group,
-     * from the first name on, and restore its index entries. may_undercount keeps the usage from
-     * becoming negative when a job ends that the new totals do not include. */
+    /* The damaged record also listed the indexes of blocked jobs, such as "the groups with a
+     * blocked Export job". The first two fields make workers scan all groups to restore them. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .has_damaged_index = true,
                                .lanes = {.txn = txn},
@@ -72,9 +73,9 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         jobq__queue_state_put(txn, &queue);
 }
 
-/* Recreates the group's "lanes", the lists in which its blocked jobs wait. If the job name Export
- * has its own limit, acme's exports have one lane, and its other jobs are in the lane group->base.
- * An export's stored group is then "acme" plus a suffix, `selectors`, that identifies the limit. */
+/* Recreates the group's "lanes", the lists in which its blocked jobs wait. If Export jobs have
+ * their own limit, acme's exports wait in one lane, and its other jobs in group->base. Each job
+ * names its lane: job->group is "acme" plus a suffix, `selectors`, that identifies the limit. */
 static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
@@ -98,9 +99,8 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
     jobq__batch_free(&page);
 }
 
-/* Replaces a group's record by one with no usage and the earliest possible turn. The number of
- * blocked jobs is unknown, so a huge one is assumed. The first admission that finds too few jobs
- * corrects the count. */
+/* Replaces a group's record by one that has no usage and is first in line. `arrived` only has to be
+ * an upper bound of its blocked jobs. A worker corrects the count when it finds fewer. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),

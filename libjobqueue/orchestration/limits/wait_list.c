@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * The keys of a "wait list", a stored index of the jobs that wait for the same limit.
+ * Encodes and decodes the keys of a "wait list", a stored index of the jobs that wait for the same
+ * limits.
  *
- * Suppose that at most 2 Export jobs may run at once. A job name, tag or argument with a limit,
- * here Export, is a "selector". Each customer's waiting exports form a "lane" (lanes.h), which has
- * a key in the queue's sorted key-value map:
+ * Suppose that at most 2 Export jobs may run at once. Each customer's waiting exports form a "lane"
+ * (lanes.h), and each lane has a key in the queue's sorted key-value map:
  *
- *     condition   turn   lane name
- *     {Export}    70     alice {Export}
- *     {Export}    85     bob {Export}
+ *                 |---- condition ----|
+ *     key type    selectors    priority   turn   lane
+ *     WAIT_LIST   {Export}     5          70     Alice's exports
+ *     WAIT_LIST   {Export}     5          85     Bob's exports
  *
- * The condition is what the lane waits for, and the turn is its place in line. When another export
- * may start, reading the first keys with that condition finds the lanes to serve.
+ * The selectors are hashes of the job names, tags or arguments whose limits the lane waits for. The
+ * priority is that of its most urgent job, and the turn is its place in line.
+ *
+ * The keys with the same condition are one wait list. When another export may start, a worker reads
+ * the first keys with that prefix, and finds that Alice is next.
  */
 #include "orchestration/limits/wait_list.h"
 

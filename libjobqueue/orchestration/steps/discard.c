@@ -1,25 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which steps of a retried job run again. A step is a named part of a handler. Its outcome
- * is stored as a record, which later runs replay, so discarding the record makes the step run
- * again. Suppose that a job has the steps "charge" and "ship", and that the "undo" (compensation)
- * of "charge" is a refund. There are two cases:
+ * Decides which steps of a retried job run again.
  *
- * - jobq__discard_undone_steps: "ship" failed, the charge was refunded, and the job is retried.
- *   Both steps run again. "charge" needs a new idempotency key, or the payment provider would
- *   ignore it as a duplicate.
- * - jobq__discard_for_retry: an operator retries the job from a given step, or from the beginning.
+ * A step is a named part of a handler. Its outcome is stored as a record, which later runs replay,
+ * so discarding the record makes the step run again. A step can have an "undo", a function that
+ * reverses it. The records are among the job's attachments, key-value pairs that are stored with
+ * it. This file only computes a list of writes to them, for two kinds of retry.
  *
- * Both only compute a list of writes to the job's attachments, the key-value pairs that are stored
- * with it. A step can have an attachment of each of these key types (JOBQ__KEY_*):
+ * 1. The job was undone. "ship" failed, and so run 4 refunded "charge". The retry must charge
+ *    again, with a new idempotency key, or the payment provider would ignore it as a duplicate.
  *
- *     STEP        its record
- *     UNDO        the record of its undo
- *     GENERATION  a number that is hashed into its idempotency key
- *     DISCARDED   a copy of a discarded record; see back_up_record
+ *        key type     step     before          write
+ *        STEP         charge   done            delete
+ *        STEP         ship     failed          delete
+ *        UNDO         charge   done in run 4   delete
+ *        GENERATION   charge                   4, which is hashed into the idempotency key
  *
- * A "fence" is the serial number of a run of the job. An "occurrence" tells apart steps of one
- * name: a loop that runs "charge" twice has the occurrences 0 and 1.
+ * 2. An operator retries from the beginning or from a step, here "charge". Nothing was refunded, so
+ *    the idempotency key stays the same, and the undo may still be needed.
+ *
+ *        STEP         reserve  done            none, because it ran before "charge"
+ *        STEP         charge   done            move to the key type DISCARDED (see back_up_record)
+ *        STEP         ship     failed          likewise
+ *        UNDO         charge   pending         none
+ *
+ * The code calls the number of a run its "fence".
  *
  * Rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
@@ -66,7 +71,8 @@ static void add_deletion(const discard_plan *plan, jobq_slice key)
     plan->out->items[plan->out->count++] = (jobq_kv){.key = key};
 }
 
-/* Adds a write of the step's attachment with this key type, and frees `value`. */
+/* Adds a write of the step's attachment with this key type, and frees `value`. `occurrence` is part
+ * of the key: a loop that runs "charge" twice has the occurrences 0 and 1. */
 static void add_write(discard_plan *plan, char key_type, const char *step_name, int64_t occurrence,
                       jobq__buf *value)
 {
@@ -88,8 +94,7 @@ static void add_record_write(discard_plan *plan, char key_type, const jobq__stor
     add_write(plan, key_type, step->name, step->occurrence, &encoded);
 }
 
-/* Gives an undone step a new idempotency key: its generation becomes the number of the run that
- * undid it. Also deletes the record of the undo, so that the step can be undone again. */
+/* Gives an undone step a new idempotency key, and lets it be undone again. */
 static void start_new_generation(discard_plan *plan, const char *step_name, int64_t occurrence,
                                  int64_t undone_in_fence)
 {
@@ -127,9 +132,11 @@ static bool has_child_jobs(const jobq__stored_step *step)
     return step->record.flow_id != NULL;
 }
 
-/* A failed step normally records the run in which it failed, and a retry after that run repeats the
- * step. If the handler caught the failure and went on, the step records NO_FENCE instead, and later
- * runs replay the failure. */
+/* Whether a retry repeats a step that failed in run 3 depends on its failed_in_fence:
+ *
+ *     3          The handler did not get past the failure. The step runs again.
+ *     NO_FENCE   The handler caught the failure and went on. Later runs replay the failure, so that
+ *                they take the same path. */
 enum { NO_FENCE = 0 };
 
 static bool has_uncaught_failure(const jobq__step_record *record)
@@ -143,7 +150,7 @@ static void mark_failure_for_retry(jobq__step_record *record, int64_t fence)
     record->failed_in_fence = fence;
 }
 
-/* ---- after the job was undone ---------------------------------------------------------------- */
+/* ---- 1. after the job was undone ------------------------------------------------------------- */
 
 /* Deletes the record of a step of an undone job, except in two cases in which its work remains. */
 static void discard_unless_in_effect(discard_plan *plan, jobq__stored_step step)
@@ -151,13 +158,12 @@ static void discard_unless_in_effect(discard_plan *plan, jobq__stored_step step)
     const jobq__undos *undos = plan->undos;
     jobq__step_record undo;
 
-    /* A handler can "commit", which makes its earlier steps final, so they were not undone.
-     * Positions number the steps in the order in which they first started. */
+    /* The steps before the handler's last call of commit() are final, and were not undone. */
     if (step.record.position <= undos->commit_position)
         return;
 
-    /* Without an undo, the work of child jobs is still in effect, and new children would do it a
-     * second time. The record, which links to the existing children, is therefore kept. */
+    /* If the step has pushed child jobs and has no undo, their work is still in effect. Without its
+     * record, it would push them a second time. */
     if (has_child_jobs(&step) && !read_related_record(plan, JOBQ__KEY_UNDO, &step, &undo)) {
         if (jobq__step_has_failed(&step.record)) {
             mark_failure_for_retry(&step.record, undos->last_fence);
@@ -208,7 +214,7 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     return plan.is_out_of_memory ? jobq__error_nomem() : 0;
 }
 
-/* ---- retries from a step or from the beginning ----------------------------------------------- */
+/* ---- 2. retries from a step or from the beginning -------------------------------------------- */
 
 /* Whether a retry from the step `from` must also repeat `step`. It repeats the steps that started
  * after `from` had ended, because they may depend on its result. */
@@ -223,7 +229,8 @@ static bool must_repeat(const jobq__step_record *step, const jobq__step_record *
     return step->started_at_ms > from->started_at_ms;
 }
 
-/* Whether the step was undone because the handler caught its failure and continued. */
+/* If the handler catches a step's failure, only that step is undone, and the job continues. Such a
+ * step needs a new idempotency key, as in case 1. */
 static bool was_caught_and_undone(const discard_plan *plan, const jobq__stored_step *step,
                                   jobq__step_record *undo_out)
 {

@@ -1,9 +1,18 @@
 # SPDX-License-Identifier: MIT
 """Implements job.call() and job.call_all(), which push child jobs and return their results.
 
-The call is a durable step (see jobqueue/steps.py). The first time, the C library's job._call()
-pushes the children and suspends the parent. When they have ended, the parent's handler runs again,
-and job._call() returns their outcomes. `undo` is a function that reverses the children's work.
+    prices = job.call_all("quotes", {"post": quote.message(1), "courier": quote.message(2)})
+
+The call is a durable step (see jobqueue/steps.py), so the parent's handler reaches it twice. Each
+time, call_step() returns a Wait, which calls begin() and passes its Outcome to finish():
+
+1. In the first run, begin() has the C library push both children. It raises Suspended, which ends
+   the run and frees the worker.
+2. When both have ended, the handler runs again from the top. begin() now gets their outcomes, and
+   finish() returns {"post": 5, "courier": 9} or raises ChildFailed.
+
+The call can have an `undo`, a function that reverses the children's work, for example when the
+parent fails later. If the library asks for it, the Wait runs it between begin() and finish().
 """
 from __future__ import annotations
 
@@ -50,11 +59,12 @@ def call_step(
     encoded_keys = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     options = dict(options)
     within = not_negative(options.pop("within", None))
-    # This Step has no function (None). It runs the undo, which can read the children's results.
+    # Step knows how to run an undo. Its own function is None, because the children do the work.
     step: Step[Any] = Step(job, name, options, None, undo, is_async, decode_children=decode)
     undoable = step if undo else None
 
     def begin() -> Outcome:
+        # The library returns each Outcome as a tuple: one for the whole step, and one per child.
         fields, fields_of_children = job._call(
             name, jobs_to_push, encoded_keys, within, step._options, undoable
         )
@@ -63,7 +73,9 @@ def call_step(
 
     def finish(outcome: Outcome) -> Any:
         if outcome.state == "failed":
-            Run.of(job).branches.note_failure(outcome.handle)  # to learn if the handler catches it
+            # If the handler goes on to another step, this failure counts as caught, and a retry of
+            # the job does not repeat the call.
+            Run.of(job).branches.note_failure(outcome.handle)
             raise _child_failed(name, messages, outcome)
         results = decode(outcome.result)
         return results if is_mapping or is_single else list(results.values())

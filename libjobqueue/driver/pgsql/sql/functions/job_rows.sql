@@ -7,6 +7,11 @@
 --   job_detail  the last error, the history of attempts and the result
 --   attachment  named values, such as the results of finished steps
 --
+-- An unfinished job also has a row in the table of its state, such as `ready` or `reserved`.
+--
+-- Only one unfinished job of a queue can own a unique key. If job 7 owns it and job 8 waits for it,
+-- then 7 has successor = 8, and 8 has predecessor = 7. An owner's predecessor is NULL.
+--
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
@@ -69,8 +74,8 @@ BEGIN
         ):];
 END $$;
 
--- Deletes jobs that the caller has removed from the tables of their states, such as `ready`. If
--- another job (the successor) waits for the unique key of one of them, it receives the key.
+-- Deletes jobs that the caller has removed from the tables of their states, such as `ready`. Their
+-- unique keys pass to their successors.
 CREATE OR REPLACE FUNCTION @.delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
