@@ -41,11 +41,17 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose
  * payload PayloadBuilder describes.
  *
- * Unlike Messenger's own transports, it retries a message as the same job, and can keep one that has failed for good as
- * a "dead" job.
+ * Messenger does not tell a transport how an attempt went. So each received envelope has a JobStamp, on which the
+ * bundle's listeners note that. This class reads the stamp to "settle" the job, that is, to store its outcome. After
+ * any failure the stamp has `attemptError`, and two more fields decide what follows:
  *
- * Each received envelope has a JobStamp, on which the bundle's middleware and listeners record how the attempt went.
- * This class reads the stamp to settle the job, that is, to store its outcome.
+ *     the message                        Messenger calls    the stamp has       the job
+ *     succeeds                           ack()                                  is removed
+ *     fails, and is retried              send(), reject()   errorBeingRetried   returns to its queue
+ *     is copied to a failure transport   reject()                               is removed
+ *     fails for good, and must be kept   reject()           deadJobError        stays as a "dead" job
+ *
+ * A retry is thus the same job, unlike on Messenger's own transports. send() settles it, and reject() does nothing.
  *
  * Messenger cannot see an attempt fail if a timeout or exit() ends its process. The next delivery then calls no
  * handler, and only fails with the stamp's `previousAttemptError`, so that Messenger's retry strategy applies.
@@ -109,15 +115,17 @@ final class Transport implements
         return $envelope->with(new TransportMessageIdStamp($id));
     }
 
-    /** Pushes a new job and returns its id. The copy of a received message inherits the context of $origin's job. */
+    /**
+     * Pushes a new job and returns its id. $origin is set if this is the copy of a received message, as for a failure
+     * transport. The copy inherits the context of the original's job.
+     */
     private function pushJob(Envelope $envelope, ?JobStamp $origin): string
     {
         [$class, $payload] = $this->encode($envelope);
         $delay = self::delaySeconds($envelope);
         // The job has unlimited tries (0), because Messenger's retry strategy decides when to give up.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $origin->job->context ?? []];
-        // This key marks an operator's rerun of a finished job, and makes decode() drop the stamps of earlier attempts.
-        // A copy must keep those stamps.
+        // A copy must keep the stamps of earlier attempts, which this key would drop (see hasStampsOfEarlierJob()).
         unset($options['context']['$rerun_of']);
         $options += PayloadBuilder::options($envelope);
 

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * The position of a scan over jobs (scan.c). A store lists jobs by state and queue, so a scan goes
- * through "stages", about one per state, then through the queues of each stage, and then through
- * the store's pages.
+ * through "stages", then through the queues of each stage, and then through the store's pages. A
+ * listing has these stages:
  *
- * This file chooses the stages that a filter needs, and converts a position to and from a cursor.
- * That is "STAGE,QUEUE,STORE'S CURSOR", which is unambiguous because a queue's name contains no
- * comma. In a listing, "2,mail," is the start of the ready jobs of the queue "mail".
+ *     0 dead   1 reserved   2 ready   3 blocked   4 delayed   5 summaries   6 done
+ *
+ * Done jobs take two stages, because most leave only a summary, while some are kept in full.
+ *
+ * This file skips the stages that the parsed filter, position->selection, does not need. It also
+ * converts a position to and from a cursor, "STAGE,QUEUE,STORE'S CURSOR". For example, "2,mail," is
+ * the start of the ready jobs of the queue "mail". A queue's name contains no comma.
  */
 #include "api/admin/scan_position.h"
 
@@ -15,9 +19,7 @@
 #include "driver/common.h"
 #include "util/str.h"
 
-/* A stage is an index into one of the two arrays below. JOBQ_DONE appears twice, because most done
- * jobs leave only a summary in the history (SUMMARY_STAGE), while some are kept in full (the last
- * stage). */
+/* A stage is an index into one of the two arrays below. */
 enum { STAGES = JOBQ_STATES + 1, SUMMARY_STAGE = STAGES - 2 };
 static const jobq_state listing_order[STAGES] = {
     JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
@@ -31,10 +33,11 @@ static jobq_state current_state(const jobq__scan_position *position)
     return (position->in_lifecycle_order ? lifecycle_order : listing_order)[position->stage];
 }
 
-/* Whether this stage's state is covered by the store's list of "retrying" jobs, which wait for
- * another attempt. That single list has ready, delayed and blocked jobs. If the filter asks for
- * them, the scan reads the list in the delayed stage, and skips the ready and blocked stages. A
- * custom test replaces the filter and must see every job, so it rules out this shortcut. */
+/* Whether this stage is covered by a shortcut for filters that ask for "retrying" jobs. The store
+ * has one list of the jobs that wait for another attempt, whether ready, blocked or delayed. The
+ * scan reads it in the delayed stage, and skips the other two.
+ *
+ * custom_test is a callback that selects jobs instead of the filter, so it must see them all. */
 static bool lists_retries(const jobq__scan_position *position)
 {
     const bool is_waiting_state = JOBQ_STATE_BIT(current_state(position)) & JOBQ__ANY_WAITING;

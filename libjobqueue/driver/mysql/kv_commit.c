@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the outcome of one run (a round) of a queue's coordinator. The coordinator is the code
- * that applies limits, fires schedules and advances flows (doc/internals/coordination.md). One
- * transaction:
- * 1. releases the queue's claim, the expiring lock that kv.c took. That fails if another process
- *    has taken over, and the row lock makes the next round wait for the commit;
- * 2. pushes the jobs that the round has created;
- * 3. writes the coordinator's keys, and deletes the journal entries (job events) that it processed;
- * 4. moves waiting jobs between the lines for different limits (lanes.c), and makes those ready
- *    that their limits now allow to run (admit.c).
+ * Stores the outcome of a "round", one run of a queue's coordinator. That is the code that applies
+ * limits, fires schedules and advances chains and batches (doc/internals/coordination.md).
  *
- * Other code also commits without a claim, to push jobs, change keys or leave messages for the
- * coordinator in the journal.
+ * A round takes the queue's "claim", an expiring lock (kv.c). It reads its state from a key-value
+ * table and new events from the "journal", and decides in memory what to change. Suppose that job A
+ * of the chain [A, B] is done. One transaction (run_commit) then:
+ *
+ * 1. releases the claim. This comes first, because it fails if another process has taken over, and
+ *    its row lock makes the next round wait for the commit;
+ * 2. pushes B;
+ * 3. writes the keys with the chain's progress, and deletes the journal entry "A is done";
+ * 4. regroups any jobs that wait for limits (lanes.c), and makes those ready that may now run
+ *    (admit.c).
+ *
+ * Other code commits without a claim, to push jobs, change keys, or add "messages" to the journal,
+ * which are requests to the coordinator.
  *
  * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
  * entries that an open transaction of the application has inserted.
@@ -148,9 +152,9 @@ static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
     return only_changes_keys ? jobq__mysql_begin_short(store) : jobq__mysql_begin(store);
 }
 
-/* Locks commit->expected.key, and rejects the commit like one with a lost claim if the key no
- * longer has the value that the round read. The claim alone does not protect the key, because an
- * application's transaction can write it without one. */
+/* Locks commit->expected.key, and rejects the commit if the key has changed since it was read. The
+ * claim alone does not protect it: an application's transaction takes none, and may have created a
+ * batch under the same id meanwhile. */
 static int check_expected_key(mysql_store *store, jobq_kv_commit *commit)
 {
     const mysql_arg queue = bytes_arg(commit->queue), name = bytes_arg(commit->expected.key),

@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * The parts of a wait (wait.c), which blocks an idle worker until its queues may have work, or a
- * client until a job has ended. Points in time that are named *_us are on the monotonic clock.
+ * client until a job has ended. A worker waits for the queue "mail" like this:
+ *
+ * 1. It executes LISTEN, once per connection.
+ * 2. It "checks": one query looks for work, and "registers" the connection for "mail" in the table
+ *    `listener`. LISTEN alone is not enough, because pushes skip NOTIFY for a queue without
+ *    listeners. A registration serves later waits too, until it expires or is removed.
+ * 3. It sleeps until a notification arrives or a timer expires, and then returns or checks again.
+ *
+ * Points in time that are named *_us are on the monotonic clock.
  */
 #ifndef JOBQ_DRIVER_PGSQL_WAIT_H
 #define JOBQ_DRIVER_PGSQL_WAIT_H
@@ -50,7 +58,7 @@ static inline int64_t jobq__pgsql_to_monotonic_us(int64_t due_ms, int64_t now_ms
 
 /* ---- wait_check.c ---------------------------------------------------------------------------- */
 
-/* Whether this connection has yet to ask for the wait's notifications, or must ask again. */
+/* Whether the connection's registration is missing, expires soon, or is for something else. */
 bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait);
 /* Registers if necessary, and queries the store. Returns a JOBQ_WAIT_* value that ends the wait, an
  * error, or 0 if nothing was found. *due_us_out then says when the next work is due. */

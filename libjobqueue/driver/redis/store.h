@@ -24,15 +24,16 @@ typedef struct {
     size_t count;
 } rds_names;
 
-/* What a handle remembers about a worker in order to renew its leases. */
+/* A worker has a separate lease in each queue, because on a Cluster the queues may be on different
+ * servers. After it has reserved jobs from "mail" and "video", a heartbeat must visit both. Redis
+ * lists these queues for each worker, and rds_local_workers.queues saves reading that list. */
 typedef struct {
     char *id;
     size_t id_length;
     int64_t lease_ms;      /* the duration of the lease at its last renewal; 0 = none */
     int64_t until_ms;      /* when that lease expires, on the server's clock */
     bool knows_all_queues; /* rds_local_workers.queues has every queue with jobs of this worker */
-    /* Redis has a copy of that list of queues. This is the list's length when it was last stored,
-     * so a different length means that it must be stored again. */
+    /* The length of that list when it was last written to Redis, to tell whether it has changed. */
     size_t stored_queue_count;
 } rds_worker;
 
@@ -44,8 +45,9 @@ typedef struct {
     rds_names queues;
 } rds_local_workers;
 
-/* Passing jobs through Lua is slow, so a fetch reads one stream directly, with a plain XREADGROUP.
- * This struct remembers which stream the next fetch should read. */
+/* A queue's ready jobs are in several Redis streams, by priority. A Lua script can search them all,
+ * but passing jobs through Lua is slow. A fetch therefore reads one stream directly, with a plain
+ * XREADGROUP. This struct remembers which one the next fetch should read. */
 typedef struct {
     bool is_chosen;
     size_t queue; /* index into the list of queues from which the worker fetches */

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pages through a queue's journal, the log of events such as "job 7 is done", and validates its
- * entries. The reader is the coordinator: the background work on limits, schedules and flows
- * (chains and batches), which handles one page in each transaction ("round").
+ * Pages through a queue's journal, its event log, and validates the entries. The reader is the
+ * coordinator, the background work on limits, schedules, chains and batches. Entries include:
  *
- * Entries of one kind, "arrivals", are paged separately. They say that jobs of a group, such as one
- * customer, have begun to wait for a limit.
+ *     arrival   3 jobs of the group "acme" have begun to wait for a limit
+ *     change    job 7 is done
+ *     message   a request such as "push this job", for one module of the coordinator, its "owner"
+ *
+ * The coordinator works in transactions called "rounds". Each reads a page of arrivals and a page
+ * of the other entries into `read`, and deletes those that it has processed.
  */
 #include "orchestration/coordinator/journal.h"
 
@@ -83,9 +86,8 @@ bool jobq__journal_decode_entry(const jobq_journal_entry *entry, jobq_journal_en
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
 
-    /* A message is addressed to a module of the coordinator, its "owner", which its first byte
-     * names. The valid owners are limits, schedules and flows (the three that can have timers), and
-     * the two for pushes and signals from an application's transaction (deferred.h). */
+    /* A message's first byte must name a known owner. Those that can have timers are limits,
+     * schedules and flows. The other two serve an application's transactions (deferred.h). */
     in = jobq__record_open(entry->data); /* if the checksum is wrong, the owner reads as 0 */
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);

@@ -1,20 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Divides a group's waiting jobs into "lanes", so that jobs whose limit is full do not hold up the
- * others.
+ * Stores a group's "lanes". They divide its waiting jobs, so that those whose limit is full do not
+ * hold up the others.
  *
  * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer. A job
  * name, tag or argument with a limit or pause, here Export, is a "selector". Jobs with the same
- * selectors share a lane, so Alice's mails can pass her exports:
+ * selectors share a lane, so Alice's mails can pass her exports. A group's record lists its lanes:
  *
- *     group   lane       jobs             condition (what the lane waits for)
- *     alice   (base)     Mail, Mail       none
- *     alice   {Export}   Export, Export   room in the limit of Export
- *     bob     {Export}   Export           room in the limit of Export
+ *     group   lane       jobs             condition        turn
+ *     alice   (base)     Mail, Mail       none             0
+ *     alice   {Export}   Export, Export   room in Export   70
+ *     bob     {Export}   Export           room in Export   85
  *
- * The lanes are stored in their group's record. A lane with a condition also has a key in that
- * condition's "wait list" (wait_list.h), an index that is sorted by `turn`, the lane's place in
- * line. Both are updated in each "round", a transaction that makes the allowed jobs ready.
+ * The condition is what the lane waits for. The turn is its place in line, or 0 if it has not had
+ * to wait. When an export ends, the next one must be found without reading every group. So a lane
+ * with a condition also has a key in a sorted index, the condition's "wait list" (wait_list.h):
+ *
+ *     {Export}, 70, alice {Export}     served first
+ *     {Export}, 85, bob {Export}
+ *
+ * A "round" is a transaction that makes the allowed jobs ready. It decodes the lanes with their
+ * `stored_condition`, works out each `condition` afresh (candidates.c), updates the keys, and
+ * encodes the lanes again.
  */
 #include "orchestration/limits/lanes.h"
 
@@ -29,11 +36,7 @@ static jobq_slice key_of_lane(jobq__txn *txn, jobq_slice group, const jobq__lane
                                jobq__lane_name(txn, group, lane->selectors));
 }
 
-/* A lane has two conditions. `stored_condition` is the one in the group's record. Each round works
- * out `condition` afresh (candidates.c), because a more urgent job may have arrived.
- *
- * A condition's priority is JOBQ__TOP_PRIORITY, unless the lane must wait for more urgent jobs. It
- * is then the priority of the lane's first job. */
+/* Until the round has read its jobs, a lane waits only for its own selectors. */
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
 {
     const jobq__condition condition = {selectors, JOBQ__TOP_PRIORITY};
@@ -62,9 +65,10 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
 }
 
 /* Whether the lane belongs in a wait list. The three cases are:
- * - its jobs match a selector, as Alice's exports do;
- * - its group must run in order, so that her mails wait for the limit of an export ahead of them;
- * - its jobs were held back because their priority is too low. */
+ * - Its jobs match a selector, as Alice's exports do.
+ * - Its group must run in order, so that her mails wait for the limit of an export ahead of them.
+ * - Workers are busy with more urgent jobs. The condition then has the priority of the lane's first
+ *   job instead of JOBQ__TOP_PRIORITY. */
 bool jobq__lane_is_conditional(const jobq__lane *lane)
 {
     return lane->selectors.n > 0 || lane->condition.selectors.n > 0 ||
@@ -89,8 +93,8 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 {
     for (const jobq__lane *lane = base; lane; lane = lane->next) {
-        /* A turn of 0 means that the lane has not had to wait for a condition. Such a base lane
-         * needs no entry, because the group's counts (group_state.h) show whether it has jobs. */
+        /* A base lane that has not had to wait needs no entry, because the group's counts
+         * (group_state.h) show whether it has jobs. */
         if (!lane->has_jobs || (lane == base && lane->turn == 0))
             continue;
         jobq__buf_addc(out, MORE);
@@ -128,8 +132,8 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
         jobq_slice key = {0};
 
         lane->stored_condition = lane->condition;
-        /* A lane that begins to wait takes its group's place in line, and keeps it. Otherwise each
-         * of Alice's mails would send her exports to the back of their list. */
+        /* A lane keeps the turn that its group had when the wait began. Each of Alice's mails
+         * raises her group's turn, and must not send her exports to the back of their list. */
         if (is_waiting && lane->turn == 0)
             lane->turn = group_turn;
         if (is_listed)

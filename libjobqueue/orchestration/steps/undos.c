@@ -2,16 +2,21 @@
  *
  * Works out which steps of a job remain to be compensated, as in a saga.
  *
- * For example, a handler runs the steps "reserve" and "charge". Each has an "undo", a function that
- * reverses the step. If the job then fails for good or is cancelled, an "undo request" is stored.
- * The job runs again to undo "charge" and then "reserve", and ends as dead.
+ * A step of a handler can have an "undo", a function that reverses it. If the job fails for good or
+ * is cancelled, an "undo request" is stored. The job then runs again to undo its steps, latest
+ * first, and ends as dead. The handler can call commit() to make all earlier steps final.
  *
- * An undo is "pending" from its step's start until the undo has succeeded, the job completes, or
- * the handler calls commit(), which makes all earlier steps final.
+ * Each step, undo and request is an "attachment", a key-value pair that is stored with the job.
+ * Runs are numbered by their "fence". This job has failed in run 4, and is half undone:
  *
- * The request and the records of steps, commits and undos are attachments, key-value pairs that are
- * stored with the job. A record's `position` gives the order in which the steps started. A "fence"
- * is the number of a run of the job, and increases with each delivery.
+ *     position   step       its undo
+ *     1          sign_up    not needed, because of the commit
+ *     2          commit()
+ *     3          reserve    "pending": it has yet to succeed
+ *     4          charge     done in run 5
+ *
+ * jobq__undos_of summarizes this as commit_position 2, 1 pending, 1 done, and "reserve" next. Its
+ * last_fence is 5, the last run that stored the request or completed an undo.
  */
 #include "orchestration/steps/undos.h"
 
@@ -142,8 +147,8 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
         int64_t number;
         const char key_type = jobq__step_key_parse(items[i].key, &name, &number);
 
-        /* When an undone job is retried, each finished undo is replaced with a GENERATION key.
-         * Either key therefore shows that the job has used undos. */
+        /* A retry of an undone job replaces each finished undo with a GENERATION key, which gives
+         * the step a new idempotency key. So that too shows that the job has used undos. */
         undos.has_used_undos |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
         if (key_type == JOBQ__KEY_UNDO) {
             add_undo_to_summary(&undos, items[i]);

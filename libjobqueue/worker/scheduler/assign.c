@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes fetched jobs to the child processes. The dispatcher (the process that fetches jobs) calls
- * jobq__assign_jobs in each iteration of its loop. That takes unstarted jobs back from slow
- * children ("revokes" them), sends the waiting jobs to the least loaded children, and returns jobs
- * that have waited too long to the store.
+ * Passes fetched jobs to the child processes. The dispatcher, the process that fetches jobs, calls
+ * jobq__assign_jobs (at the end of this file) in each iteration of its loop.
  *
- * A fetched job (jobq__inflight) waits in the list jobs->prefetched, and moves to child->assigned
- * when it is sent. It travels through child->slot, shared memory with a ring buffer for jobs and an
- * overflow buffer for one large payload. A child runs either one "exclusive" job or several async
- * jobs at a time. It can be sent more jobs than that, which are then "queued" in the child.
+ * A child runs either one "exclusive" job or several async jobs at a time. More can be queued in
+ * it, so that it need not wait for the dispatcher between jobs. With five exclusive jobs:
  *
- * Some jobs need a "write-ahead" before they are sent. For example, the store must first record the
- * start of a job with tries=1, or the job could run again after a crash. Such a job stays in
- * jobs->prefetched with has_room_in_child set, and a child keeps room for it until the write is
- * done (write_ahead.h). child->planned counts those jobs.
+ *     child 1's `assigned`   A (running), B (queued)
+ *     child 2's `assigned`   C (running), D (queued)
+ *     jobs->prefetched       E (not sent yet)
+ *
+ * - Assigning: when C ends, E goes to child 2, which has the least load. It travels through shared
+ *   memory (child->slot), in a ring buffer or, for a large payload, an overflow buffer.
+ * - Revoking: if A is slow or child 2 runs out of jobs, B is taken back and assigned again.
+ * - The prefetch timeout: if A and C both run long, B, D and E return to the store.
+ *
+ * Some jobs need a "write-ahead" (write_ahead.h). If E has tries=1, the store must first record its
+ * start, or it could run again after a crash. Once a child is free, the write is requested. Until
+ * it is done, E stays in jobs->prefetched with has_room_in_child set, and each iteration counts it
+ * in child->planned, so that no other job takes its place.
  */
 #include "worker/scheduler/assign.h"
 

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers the worker in the store and renews its lease (its time-limited claim to its jobs). Each
- * renewal also lists the running jobs, which count as crashed if the lease expires.
+ * Sends the worker's heartbeat, which the store calls a "renewal". The first one registers the
+ * worker. Each renewal:
  *
- * A renewal also carries the status that operators see: memory, child processes and current jobs.
+ * - extends the lease, the time for which the worker may keep its jobs;
+ * - lists the running jobs, which count as crashed if the lease expires;
+ * - carries the status that operators see: memory, child processes and running jobs.
  *
- * An "inline" worker runs handlers itself. Any other worker has child processes for that, a master
- * process that supervises them, and a dispatcher process that runs this code. They share memory:
- * child->slot for each child, and control_block for the whole worker.
+ * Normally child processes run the handlers, a master supervises them, and a dispatcher process
+ * runs this code. With a lease of 30 seconds, it renews every 10. It reads the state of the other
+ * processes from shared memory: child->slot for each child, and control_block for the whole worker.
  *
- * `current` is the job that an inline worker is running or about to run, and otherwise NULL.
+ * An "inline" worker runs handlers in its only process. It also renews before each job, for long
+ * enough to cover the job's timeout. That job is passed as `current`, which is otherwise NULL.
  */
 #include "worker/scheduler/heartbeat.h"
 
@@ -60,8 +63,8 @@ static jobq_slice slice_of(const jobq__buf *buf)
 
 /* ---- the status (core/worker_status.h) ------------------------------------------------------- */
 
-/* Returns the resident bytes of this process and the children. An inline worker sends a heartbeat
- * for every job, so a recent measurement is reused. */
+/* Returns the resident bytes of this process and the children. An inline worker renews for every
+ * job, so a recent measurement is reused. */
 static int64_t measure_memory(const jobq__scheduler *scheduler)
 {
     jobq__heartbeat_state *heartbeat = scheduler->heartbeat;
@@ -177,8 +180,13 @@ static void mark_all_jobs_lost(jobq__scheduler *scheduler)
             jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
 }
 
-/* An outage starts when a store call fails, and makes the worker back off (outage.h). Returns true
- * if there is no outage, or if only renewals have failed in it. */
+/* A failed store call starts an "outage", in which the worker backs off (outage.h). What a
+ * successful renewal then means depends on which calls have failed:
+ *
+ *     only renewals      The outage is over.
+ *     other calls        Fetches may still time out, so the outage continues. `renewals_succeed`
+ *                        exempts renewals from the backoff, so that the lease does not expire. */
+
 static bool other_calls_work(const jobq__scheduler *scheduler)
 {
     return scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only;
@@ -193,9 +201,6 @@ static void record_failed_renewal(jobq__scheduler *scheduler, int rc)
     scheduler->input.outage.renewals_succeed = false; /* the next renewal waits for the backoff */
 }
 
-/* A successful renewal does not prove that other calls work. If fetches time out, for example, the
- * outage continues. Renewals are then exempt from its backoff, so that the lease does not
- * expire. */
 static void record_successful_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
     if (other_calls_work(scheduler)) {
@@ -269,7 +274,7 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
 
     record_successful_renewal(scheduler, renewal.now_ms);
     mark_as_sent(scheduler);
-    if (!current) /* a renewal for one job is in addition to the periodic ones */
+    if (!current) /* an inline worker's renewal for a job does not postpone the periodic one */
         schedule_next_renewal(scheduler);
 
     if (rc == 0) {

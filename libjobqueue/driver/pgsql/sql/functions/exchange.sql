@@ -7,9 +7,20 @@
 -- fetch. Jobs are taken from the table `ready`, and from `rescued`, which has the jobs of workers
 -- whose lease expired.
 --
--- Taking a job leaves a deleted row in the index until vacuum runs. To skip these rows, the worker
--- sends "marks", the positions at which its last scan ended (scan_start.sql). They are valid only
--- while a counter of the queue, its "epoch", is unchanged.
+-- Taking a job leaves a deleted row in the index until vacuum runs. A worker that has reached job
+-- 900 skips these rows by sending "marks", which say to scan from there (scan_start.sql). But a
+-- job can still appear before the marks:
+--
+-- - Job 850 is requeued. That increments the queue's "epoch", and marks from an older epoch are
+--   ignored.
+-- - The push of job 870 commits late. Only a scan from the start finds it.
+--
+-- The reply says how long a scan from the start took. The slower it is, the less often the worker
+-- allows one, through each queue's scan mode:
+--
+--   SCAN_FROM_MARKS    scan only from the marks
+--   SCAN_MAY_RESCAN    scan again from the start if that finds too few jobs
+--   SCAN_CHECK_EMPTY   the same, but first check whether the queue has any job
 --
 -- To save round trips, the reply also tells the worker when its other duties are due. One of them
 -- is a "round", which applies a queue's limits, fires its schedules and advances its chains and
@@ -42,8 +53,6 @@
 --                     [-1, -1]                        not at all
 --   settled_seqs,   the reservations whose outcomes were stored
 --   settled_nonces
---
--- The slower a scan from the start is, the less often the worker allows one.
 CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
     -- The completed jobs that only need deleting, or NULL. See complete_many().
@@ -55,8 +64,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
     -- The internal jobs that run the `failed` callbacks of dead jobs. See push_failure_hooks().
     hook_numbers bigint[], hook_strings bytea[],
-    -- For each queue: the epoch of its marks, a scan mode, and the marks. SCAN_FROM_MARKS forbids a
-    -- second scan from the start. SCAN_CHECK_EMPTY first checks whether the queue has any job.
+    -- For each queue: the epoch of its marks, its scan mode, and the marks.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit. The
     -- delayed jobs that were due up to the time due_mark have already been made ready.

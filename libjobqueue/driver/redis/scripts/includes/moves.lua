@@ -5,15 +5,17 @@
 -- customer, has one lane. If an operator pauses only the jobs named "export", those move to a lane
 -- of their own, so that they do not hold up the rest of their group.
 --
--- A job has the name of its lane in its group field. A move takes the job from one of two places:
+-- A stored job has two encoded parts: `job` is what was pushed, and `meta` has its counters and
+-- times. The group field of `job` names its lane. Each export is in one of two places:
 --
--- - A blocked job is a record in the hash :jobs, with a member in the sorted set :blocked that
---   gives its position (includes/blocked.lua).
--- - A job that the limits have already "admitted" is ready, and is an entry of a stream
---   (includes/streams.lua). It becomes blocked again.
+--   blocked    A "record" in the hash :jobs has both parts. A member of the sorted set :blocked
+--              gives its position in the lane (includes/blocked.lua).
+--   admitted   The limits have already made it ready, so both parts are in an entry of a stream
+--              (includes/streams.lua). The hash :ids has that entry's location.
 --
--- The caller has read the jobs with peek.lua, and a job that has changed since is skipped. Each
--- move is reported in the journal, the queue's event log, as an arrival in the new lane.
+-- A move takes the job from there, stores it as a blocked job of the new lane, and reports its
+-- arrival in the journal, the queue's event log. The caller has chosen the moves after reading the
+-- jobs with peek.lua, so a job that has changed since is skipped.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -74,8 +76,8 @@ local function take_admitted_job(queue, move)
         return nil
     end
     local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-    -- A job that was delivered can be moved only if its worker has given it back (REQUEUED).
-    -- Otherwise it is reserved, or was recovered from a worker whose lease expired.
+    -- An entry that was delivered has a consumer: its worker, RESCUED if that worker's lease has
+    -- expired, or REQUEUED if the worker has given it back. Only in the last case may it move.
     if consumer and consumer ~= REQUEUED then
         return nil
     end
@@ -121,7 +123,7 @@ local function move_jobs(queue, first, last)
             record.job = with_group(record.job, move.id, move.new_lane)
             record.meta = with_available_time(record.meta, move.new_due_at)
             record.meta = with_admission(record.meta, move.new_admission)
-            -- A blocked job needs no time of death or expiry, so that field holds this flag.
+            -- Only done and dead jobs need `time`, so a blocked job uses that field for a flag.
             record.time = move.goes_first and GOES_FIRST or 0
 
             local encoded = encode_record(record.meta, record.priority, JOBQ_BLOCKED, RDS_NO_REASON,
