@@ -3,8 +3,14 @@
  * Updates the snapshot, the server's cached copy of every queue's counts and metrics (snapshot.h),
  * with what snapshot_cache.c has read. Nothing here uses the store or takes a lock.
  *
- * The store keeps metrics by minute, and the latest minutes are read repeatedly while they still
- * grow. Only the increase since the previous read is added to the totals.
+ * The store keeps metrics by queue and minute. A minute is read repeatedly while it still grows, so
+ * sums must get only its increase. If the queue "mail" had 30 done jobs for 12:00 at the previous
+ * read, and now has 50, merge_minute makes these changes:
+ *
+ *     queue->reread_minutes  the latest minutes as last read       12:00 becomes 50
+ *     snapshot->minutes      a day's minutes, summed over queues   12:00 grows by 20
+ *     queue->counters        Prometheus counters since the start   grows by 20
+ *     queue->last_hour       done and failed jobs for each minute  12:00 becomes 50
  */
 #include "server/snapshot.h"
 
@@ -201,8 +207,7 @@ static void subtract_values(int64_t *values, const int64_t *previous, size_t n)
         values[i] = values[i] > previous[i] ? values[i] - previous[i] : 0;
 }
 
-/* Takes one minute of a queue's metrics as just read. It adds their increase since the previous
- * read to that minute's sum of all queues, and to the queue's Prometheus counters. */
+/* Merges one minute of a queue's metrics, as shown at the top of this file. */
 static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
                          const jobq_metrics *current)
 {

@@ -3,13 +3,16 @@
  * Starts a worker and hands its jobs and events to the caller, who calls jobq_worker_start, then
  * jobq_worker_next in a loop, and finally jobq_worker_finish (jobqueue/sys/worker.h).
  *
- * A worker runs in one of two modes, and worker->role says what this process is:
- * - Inline: handlers run in the calling process (inline/inline.c).
- * - Pool: the calling process becomes the master. It forks children, which run handlers
- *   (child/child.c), and a dispatcher, which fetches jobs.
+ * Like fork, jobq_worker_start can return in several processes. Its result is the process's role:
  *
- * One level higher, a supervisor process may run several workers, as Laravel Horizon does. It knows
- * each as a "named pool". A worker reports to its supervisor over a socket, the "channel".
+ *     option       returns in                           role    which then
+ *     processes=0  the calling process                  INLINE  runs the loop
+ *     processes=2  each of two forked children          CHILD   runs the loop
+ *                  the calling process, after the stop  MASTER  only has the exit code
+ *
+ * The children are the worker's "pool". A supervisor process may run several workers, as Laravel
+ * Horizon does, and knows each by the name of its pool, such as "mail". A worker reports to its
+ * supervisor over a socket, the "channel".
  */
 #include "util/error.h"
 #include "worker/child/child.h"
@@ -24,8 +27,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Rejects inline mode for one of a supervisor's named pools, and with rolling_restart. While its
- * job runs, an inline worker can neither report to a supervisor nor act on a restart request. */
+/* Rejects processes=0 for a named pool, and with rolling_restart. While its job runs, an inline
+ * worker can neither report to a supervisor nor act on a restart request. */
 static int check_inline(const jobq_conf *conf)
 {
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
@@ -44,9 +47,7 @@ static int check_inline(const jobq_conf *conf)
         jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
 }
 
-/* Starts the worker and returns this process's JOBQ_ROLE_*, or an error code. Like fork,
- * jobq__master_run returns in each child. In the master, it returns once the pool has exited, with
- * the exit code in *code_out. */
+/* Returns this process's JOBQ_ROLE_*, or an error code. The master also sets *code_out. */
 static int start_role(jobq_worker *worker, int *code_out)
 {
     const bool is_supervised = jobq__channel_open() != NULL;

@@ -3,17 +3,20 @@
  * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This file decides
  * about the jobs that have other jobs embedded in their payload. Nothing is deleted here.
  *
- * In the Laravel chain [Mail(42), Mail(43)], the first job (the "holder") contains the second.
- * Deleting the holder would lose user 43's mail, so the holder is kept until it is done. Only the
- * framework's adapter can read such a payload, through callbacks that are called the "eraser":
+ * In the Laravel chain [Mail(42), Mail(43)], only the first job is stored. It is the "holder" of
+ * the second, and the two can only be deleted together. An erasure of user 42 decides as follows:
  *
- * 1. examine_embedded_jobs asks the eraser to unpack the holder's payload.
- * 2. The eraser calls jobq_embedded_jobs_add for each job in it. That builds the job as if it were
- *    pushed now, so that the operator's filter can be applied to it.
- * 3. decide_about_holder keeps the holder if the jobs belong to different people.
+ *     holder    embedded  decision
+ *     Mail(42)  Mail(42)  erase it
+ *     Mail(42)  Mail(43)  keep it unless it is done, or user 43 would lose a mail
+ *     Mail(43)  Mail(42)  keep it, because it is someone else's
  *
- * A job's "context" is key-value metadata that is set at the push. One entry is its "origin", which
- * describes the job that pushed it.
+ * The holders in the first two rows are "selected": they will be erased unless this file keeps
+ * them. The operator is told to repeat the erasure when the kept jobs have finished.
+ *
+ * Only the framework's adapter can read such a payload. examine_embedded_jobs therefore passes the
+ * holder to the adapter's "eraser", which calls jobq_embedded_jobs_add for each embedded job. That
+ * compares the job with the operator's filter. decide_about_holder then applies the table.
  */
 #include "api/admin/erase_embedded.h"
 
@@ -41,9 +44,10 @@ struct jobq_embedded_jobs {
     int error;
 };
 
-/* A job inherits tags and an origin from the job that pushes it, and may match the filter only
- * through those. This gives them to an embedded job (`message`), unless it names an origin itself.
- * With `own_kind_wins`, a job tagged user:43 does not inherit user:42. */
+/* In [Export(42), Upload(path)], Upload is user 42's only through what it will inherit from Export:
+ * its tags, and an "origin" with hashes of its arguments. This adds both to the embedded job,
+ * unless the eraser has supplied an origin. With `own_kind_wins`, a job tagged user:43 does not
+ * inherit user:42. */
 static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *message)
 {
     const jobq__header own = {.context = message->context, .context_count = message->context_count};
@@ -80,6 +84,7 @@ static int compare_embedded_job(jobq_embedded_jobs *jobs, const jobq_push *push)
     rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
     jobs->embeds_match |= rc > 0;
     jobs->embeds_others |= rc == 0;
+    /* Remember which argument has the searched text, such as user_id, for is_false_search_hit. */
     if (rc > 0)
         rc = jobq__identifying_arguments_learn(&jobs->erasure->argument_names,
                                                &jobs->erasure->selection.filter, job);
@@ -95,7 +100,7 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
     if (jobs->error != 0)
         return;
     rc = prepare_embedded_job(jobs, message, &push);
-    /* The framework can have a record of the job only if it has set the option `id` itself. */
+    /* Celery stores results by task id, so a job without a preset id has no result to erase. */
     if (rc == 0 && jobs->erases_error_copies && jobq__conf_is_set(message->options, id))
         rc = jobq__id_set_add(&jobs->erasure->error_copies, push.id);
     jobs->error = rc < 0 ? rc : compare_embedded_job(jobs, &push);
@@ -115,8 +120,7 @@ static bool is_false_search_hit(jobq__erasure *erasure, const jobq_info *holder)
     return filter->search && jobq__job_names_someone_else(&erasure->argument_names, filter, holder);
 }
 
-/* Decides whether a holder stays, after its embedded jobs have been compared with the filter.
- * `is_selected` says whether the holder itself is due to be erased. The examples erase user 42. */
+/* Applies the table at the top of this file. */
 static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs,
                                bool is_selected)
 {
@@ -124,12 +128,12 @@ static int decide_about_holder(jobq__erasure *erasure, const jobq_embedded_jobs 
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
     const bool would_lose_others = jobs->embeds_others && holder->state != JOBQ_DONE;
 
-    /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, so it is erased
-     * with them. `derived` has the jobs that are erased although they do not match. */
+    /* A "container", such as celery.chunks, only runs or pushes its embedded jobs, and belongs to
+     * nobody itself. Adding it to `derived` erases it even though it does not match. */
     if (jobs->embeds_match && is_container && !would_lose_others)
         return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
 
-    /* [Mail(43), Mail(42)]: the holder is someone else's. The operator is told about it. */
+    /* [Mail(43), Mail(42)]: the holder is someone else's. */
     if (jobs->embeds_match && (!is_selected || is_false_search_hit(erasure, jobs->holder)))
         return keep_job(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
 
@@ -187,8 +191,7 @@ static bool is_in_searched_queue(const jobq__erasure *erasure, const jobq_record
     return !queue || jobq__slice_equal(job->queue, jobq__slice_text(queue));
 }
 
-/* Decides whether the job must stay because of jobs that are embedded in it. `is_selected` says
- * whether it would otherwise be erased. Other jobs are examined too, as they may embed a match. */
+/* The entry point. Adds the job to erasure->kept if it must stay because of its embedded jobs. */
 int jobq__erasure_examine_embedded(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_record *record = job->record;

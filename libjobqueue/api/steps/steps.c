@@ -8,12 +8,16 @@
  * - a commit, after which the earlier steps are no longer undone;
  * - a call, which pushes child jobs and waits for them.
  *
- * Each step starts with jobq__step_begin, which has two outputs:
+ * The library never calls a step's function. The handler begins the step, such as "charge", and
+ * step_out->state tells it what to do:
  *
- * - *step_out is the answer for the handler: the stored state, RUNNING if the step has yet to be
- *   carried out, or UNDO if its undo must run instead.
- * - `begun` is the library's own state of the step. It is NULL if the step must not proceed, for
- *   example because an earlier step has ended this run.
+ *     RUNNING       charge the card, then call jobq_job_step_done or jobq_job_step_failed
+ *     DONE, FAILED  use the result or error that an earlier run has stored
+ *     UNDO          refund the charge instead
+ *     SUSPENDED     return, because this run is over
+ *
+ * For every kind, jobq__step_begin looks up that state. It also sets `begun` to the library's own
+ * data about the step, or to NULL if the step must not proceed.
  */
 #include <jobqueue/steps.h>
 
@@ -76,9 +80,10 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
     return rc;
 }
 
-/* When a dead job is retried, a failed step runs again only if the handler had not caught its
- * failure. A failure normally counts as caught once another step begins. That does not hold for
- * concurrent branches, so such a handler reports each catch through jobq_job_step_caught. */
+/* When a dead job is retried, its failed steps run again, except those whose failure the handler
+ * caught. If "flight" fails and "hotel" then begins, the library normally infers such a catch. In a
+ * concurrent handler, "hotel" may begin regardless. This call therefore turns the inference off,
+ * and the handler reports each catch with jobq_job_step_caught. */
 void jobq_job_steps_set_concurrent(jobq_job *job)
 {
     if (job)

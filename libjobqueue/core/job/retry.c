@@ -12,12 +12,13 @@
  *     stalls       the worker's lease was lost before the job was known to have started
  *     suspensions  a run ended at a step, for example to sleep; a later run continues the attempt
  *
- * A step is a named part of a handler, such as "charge", with a stored result and its own tries.
+ * A step is a named part of a handler with a stored result and its own tries. A timeout or crash
+ * inside it must use one of those, but this file can change only the job's counters. It therefore
+ * reuses `stalls` as an "interrupted step" flag for the next run:
  *
- * For a job with steps, `stalls` also serves as the "interrupted step" flag. Nothing is stored when
- * a step's first try begins, so if "charge" times out, the next run finds no record of that try.
- * This file therefore sets stalls to 1. The next run sees that, and counts the try when it reaches
- * the step (jobq__steps_was_interrupted).
+ *     run 1 times out in the step "charge"  failures stays 0; suspensions and stalls become 1
+ *     run 2 fails before it reaches it      failures becomes 1; stalls must stay 1
+ *     run 3 reaches "charge"                it sees the flag, and counts a failed try of "charge"
  */
 #include "core/job/retry.h"
 
@@ -107,8 +108,9 @@ static void reset_stalls_and_snoozes(decision *d)
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
 
-/* Whether a framework has given the job a new payload for its next try. Only a retry stores that
- * payload, so the job is retried even where it would otherwise become dead. */
+/* Celery's retry() publishes a changed message, which becomes the job's new payload. Only a retry
+ * stores that, so the job is retried even where it would otherwise become dead. Celery enforces its
+ * own max_retries. */
 static bool must_store_new_payload(const decision *d)
 {
     return d->end->is_revised;
@@ -144,12 +146,12 @@ static void decide_done(decision *d)
     jobq__disposition_set_done(d->policy, d->out);
 }
 
-/* Uses a try of the job. A step that was still running counts as interrupted. The flag from an
- * earlier run stays set too, because this run may have failed before it reached that step. */
+/* Uses a try of the job. Sets the "interrupted step" flag if a step was still running, and keeps
+ * the flag of an earlier run, as run 2 does at the top of this file. */
 static void decide_failure(decision *d)
 {
     const jobq_counters before = d->out->counters;
-    /* jobq__retry_count_interrupted_step sets both counters, whereas a lost lease sets one. */
+    /* Without a suspension, `stalls` is taken as a count of lost leases, and not as the flag. */
     const bool had_interrupted_step = before.stalls > 0 && before.suspensions > 0;
 
     reset_stalls_and_snoozes(d);
@@ -212,10 +214,10 @@ static void decide_interrupted_step(decision *d)
     schedule_retry(d, d->end->outcome == JOBQ_OUTCOME_STOPPED ? 0 : d->end->delay_ms);
 }
 
-/* Applies retry_until to a job that has ever been suspended. Other jobs are checked when they
- * start. Suppose that the deadline is 12:00 and the job starts at 12:05. It may run if it is waking
- * from a sleep, but not if it is being retried, and its counters do not say which. A retry that
- * would start too late is therefore refused now, when it is scheduled. */
+/* The deadline retry_until is normally checked when a job starts. That does not work once the job
+ * has been suspended. With a deadline of 12:00, it may wake from a sleep at 12:05, but may not be
+ * retried then, and its counters do not say which is happening. Its retries are therefore checked
+ * here, when they are scheduled. */
 static void reject_late_retry(decision *d)
 {
     const jobq__disposition *out = d->out;

@@ -2,16 +2,21 @@
  *
  * Corrects a job's counts of failures and crashes after its worker has died.
  *
- * A job that makes progress, by storing the outcome of a step (a named part of its handler), gets
- * all of its tries again. The stored counts change only when the run ends, so a crash loses that
- * reset. A "progress marker" with the number of the run is therefore stored along with the step.
+ * A step is a named part of a handler whose outcome is stored. Two rules apply to a job with steps,
+ * but the stored counts change only when a run ends, and a dead worker reports no end. The worker
+ * that fetches the job next therefore applies the rules:
  *
- * For example, runs 1 and 2 fail, and run 3 completes a step and then crashes. The store has two
- * failures and a crash. Run 4 finds the marker 3. Only one run has ended since the progress, so
- * only the crash is kept.
+ * 1. Finishing a step is progress, and gives the job all of its tries again. A "progress marker"
+ *    with the number of the run (job->fence) is stored along with the step:
  *
- * job->fence is the number of the current run. The marker and the steps are "attachments",
- * key-value pairs that are stored with the job.
+ *        run                         failures  crashes  marker
+ *        1 and 2 fail                2         0
+ *        3 finishes a step, crashes  2         1        3
+ *        4 is fetched                0         1        3       only 4 - 3 = 1 run still counts
+ *
+ * 2. A crash inside a step's function uses a try of that step instead of one of the job.
+ *
+ * The marker and the steps are "attachments", key-value pairs that are stored with the job.
  */
 #include "orchestration/steps/progress.h"
 
@@ -91,13 +96,11 @@ static void cap_counted_runs(jobq_counters *counters, int64_t max_runs)
     }
 }
 
-/* Called for a job that has just been fetched. `counters` may include crashes of any earlier run.
- * job->was_rescued means that the latest run is among them: its worker stopped renewing the
- * lease. */
+/* Applies both rules to the counters of a job that has just been fetched. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters)
 {
-    const bool worker_just_died = job->was_rescued;
+    const bool worker_just_died = job->was_rescued; /* the latest run's lease has expired */
     earlier_runs earlier;
 
     if (counters->crashes == 0)
@@ -106,8 +109,9 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
         return; /* a single crash, with no earlier counts to reset */
 
     earlier = read_earlier_runs(store, job);
-    cap_counted_runs(counters, earlier.runs_since_progress);
-    /* A crash inside a step's function uses a try of that step instead of one of the job. */
+    cap_counted_runs(counters, earlier.runs_since_progress); /* rule 1 */
+
+    /* Rule 2 concerns only the latest run, so that a crash is not subtracted twice. */
     if (earlier.ended_in_function && worker_just_died && counters->crashes > 0) {
         counters->crashes--;
         jobq__retry_count_interrupted_step(counters); /* makes the next run count that try */

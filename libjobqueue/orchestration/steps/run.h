@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * What one run of a job knows about its steps. A step is a named part of a handler, such as
- * "charge", whose outcome is stored so that a later run of the job replays it. It may have an
- * "undo", a function that compensates it, such as a refund.
+ * What one run of a job, that is one call of its handler, knows about the job's steps. A step is a
+ * named part of the handler whose outcome is stored. Every run starts from the top, and a finished
+ * step returns its stored outcome. A step may have an "undo" that reverses it, such as a refund.
  *
- * The records of steps and undos are "attachments", key-value pairs that are stored with the job.
- * So are signals, the values that an application sends to the job. A run reads all attachments at
- * its first step, and keeps a list of the steps that it has begun.
+ * Steps, undos and the signals that an application sends to the job are stored as "attachments",
+ * key-value pairs that belong to the job. A run reads them all into `cache` at its first step. The
+ * list `begun` has only the steps that this run has reached. If run 1 has finished "charge" and
+ * "pack", run 2 goes as follows:
+ *
+ *     the handler reaches  cache         begun               the step's function
+ *     "charge"             charge, pack  charge              is skipped
+ *     "pack"               charge, pack  charge, pack        is skipped
+ *     "ship"               charge, pack  charge, pack, ship  runs
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_RUN_H
 #define JOBQ_ORCHESTRATION_STEPS_RUN_H
@@ -19,7 +25,7 @@
 typedef struct jobq__begun_step {
     const char *name;
     int64_t occurrence;   /* how many steps of this name the run has begun before */
-    size_t handle;        /* its index among all of this run's steps */
+    size_t handle;        /* its index in `begun` */
     jobq_slice key;       /* the key under which `record` is stored */
     bool is_stored;       /* `record` was read from the store or saved */
     bool has_undo;        /* the handler has given the step an undo */
@@ -45,18 +51,20 @@ struct jobq__steps {
     jobq__step_clock clock;
     jobq__begun_step **begun; /* this run's steps in order */
     size_t begun_count;
-    jobq__begun_step *failed;  /* those that a retry of the job would repeat (failures.h) */
-    jobq__begun_step *running; /* those whose functions are running (policy.h) */
+    jobq__begun_step *failed;  /* failed steps that run again if the dead job is retried */
+    jobq__begun_step *running; /* steps whose functions are running (policy.h) */
 
     /* Set by loading: */
     jobq_counters initial_counters; /* the job's failures and crashes when the run began */
     int64_t job_timeout_ms;         /* saved, because a step overrides the one in job->policy */
-    int64_t signal_count;           /* all signals that the job had at the last read */
+    int64_t signal_count;           /* how many signals the job had at the last read */
     bool may_have_unreached_undo;   /* false lets jobq__steps_find_unreached skip its search */
 
-    /* Set by jobq__steps_write: */
-    bool has_ended_step;    /* this run has stored the end of a step, or a wait */
-    jobq__step_key awaited; /* the attachment that will wake the job; empty if none */
+    /* This run has stored the end of a step, or a wait. It has thus got further than the earlier
+     * runs, whose crashes cannot have happened in the new steps that follow. */
+    bool has_ended_step;
+    /* The key of the attachment, such as a signal, whose arrival wakes the job; empty if none. */
+    jobq__step_key awaited;
 };
 
 /* Functions that return an int return 0 or an error code. */

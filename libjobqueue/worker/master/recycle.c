@@ -1,26 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Makes a pool pick up newly deployed code when its processes are recycled (replaced after a number
- * of jobs or some time). A pool consists of children that run jobs, a dispatcher that fetches the
- * jobs, and a master that supervises them all. They share the flags in `control_block`. This file
- * runs in the master. It does nothing if the option recycle_scope is `child`.
+ * Makes a pool of processes pick up newly deployed code.
  *
- * A framework's own worker, such as Laravel's queue:work, exits at its job or time limit and is
- * started again with the current code. A child that is forked from the master would keep the old
- * code. So when a child reaches such a limit, the whole pool exits:
+ * Laravel's queue:work exits at its job or time limit, and is started again with the current code.
+ * In a pool, the master loads the application once ("preloading") and forks the children that run
+ * jobs, so a new child would still have the old code. Unless the option recycle_scope is `child`,
+ * the master therefore reacts to these events:
  *
- * 1. Two flags are set. should_recycle means "exit as soon as there are no jobs", and
- *    JOBQ__PAUSED_FOR_RECYCLE keeps new jobs from starting.
- * 2. When the running jobs have ended, the dispatcher stops the pool.
- * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
- *    that job. should_recycle stays set, so the pool stops the next time that it has no jobs.
+ *     a link such as `current` leads to a new release  the pool stops, to be restarted there
+ *     a source file has changed, with preload=auto     new children load the code themselves
+ *     a source file has changed, and no job can start  the pool exits once it has no jobs
+ *     a job or time limit is reached                   the pool is "recycled"
  *
- * Until the pool exits, it may still need new children. These normally inherit the application that
- * the master has loaded ("preloading"). With preload=auto, they load it themselves once the
- * master's copy may be outdated.
+ * Recycling also ends the pool, so that it can be started again. It uses two flags in
+ * `control_block`, the memory that the processes share:
  *
- * If a deployment switches a symbolic link such as `current` to a new release directory
- * (pools/release.h), the whole worker restarts.
+ * 1. The child or master that reaches the limit sets both. JOBQ__PAUSED_FOR_RECYCLE keeps new jobs
+ *    from starting, and should_recycle means "exit as soon as there are no jobs".
+ * 2. When the running jobs have ended, the dispatcher, which fetches the jobs, stops the pool.
+ * 3. An export that takes an hour would hold up the queues for that long. The master therefore ends
+ *    the pause once a job has run for LONG_JOB_MS. should_recycle stays set.
  */
 #include "worker/master/master.h"
 
@@ -66,7 +65,7 @@ static bool has_changed_source(jobq__master *master)
 }
 
 /* Begins a graceful stop and returns true if a new release was deployed. Every child starts in the
- * master's directory, so only a new worker can run a new release. */
+ * master's directory, so only a new master can run a new release. */
 static bool restart_if_new_release(jobq__master *master)
 {
     if (!jobq__release_is_switched(&master->recycle.release))
@@ -102,8 +101,7 @@ bool jobq__master_recycle_before_fork(jobq__master *master)
 
 /* A deployment can break the loaded code, for example by deleting files that it needs. The
  * application then cannot start jobs (app_outage), and is unlikely to recover. During an outage,
- * this therefore checks for changed code once a second. Setting should_recycle makes the pool exit
- * as soon as it has no jobs. */
+ * this therefore checks for changed code once a second. */
 static void recycle_if_failing_code_changed(jobq__master *master)
 {
     if (!atomic_load(&master->control_block->app_outage.since_ms) ||

@@ -2,13 +2,18 @@
 # mypy: disable-error-code="import"
 """Lists the tasks that are not jobs yet, but signatures inside another task's message.
 
-In chain(export.s(), notify.s(user=7)), only `export` has a job at first, and its message contains
-the call of `notify`. Queue.forget() must find that job when it erases the data of user 7. For this,
-_erasure.py calls embedded_jobs(), which describes each signature as the job that it would become.
-forget() can then test those like real jobs.
+In chain(export.s(), notify.s(user=7)), only `export` has a job at first. Its message contains the
+signature of `notify`, which is a dict:
 
-forget() also finds a job by what it inherits from the task that publishes it: tags, and an "origin"
-with hashes of that task's arguments (see _inheritance.py).
+    {"task": "notify", "args": [], "kwargs": {"user": 7}, "options": {"task_id": "..."}}
+
+Queue.forget() must find that call when it erases the jobs and results of user 7, but its filter
+applies only to jobs. embedded_jobs() therefore describes each signature as the job that it would
+become. A nested canvas, such as a group, is a signature too, with its calls in "kwargs".
+
+In chain(export.s(user=7), upload.s()), `upload` belongs to user 7 only by inheritance. A task
+inherits the tags of the task that publishes it, and an "origin" with hashes of that task's
+arguments. forget() adds these itself, except for a chord's body.
 """
 from __future__ import annotations
 
@@ -74,8 +79,8 @@ def _signatures_in_dict(value: dict[str, Any]) -> Iterator[dict[str, Any]]:
     nested = list(_signatures(list(value.values())))
     yield from nested
 
-    # Results are erased by the ids of the yielded signatures, but Celery also stores a failure
-    # under the id of a whole canvas. The first call is therefore yielded again with that id.
+    # If a task fails, Celery also stores its error under the id of a whole canvas. forget() erases
+    # only the results of ids that it is given, so the first call is yielded again with that id.
     if nested and is_canvas and value["options"].get("task_id"):
         first = nested[0]
         yield {**first, "options": {**first["options"], "task_id": value["options"]["task_id"]}}
@@ -111,7 +116,7 @@ def _as_job(
     tags = inherit_tags(call.own_tags(headers), inheritance.tags if inheritance else [])
     push_options = {"tags": tags or None, "group": headers.get("jobqueue_group")}
     if options.get("task_id"):
-        # The second of a task's job ids is only for replace() and retry(queue=...).
+        # A task's job always starts with the first of its two possible ids.
         push_options["id"] = job_ids(options["task_id"])[0]
     if inheritance:
         push_options["context"] = {"$origin": inheritance.origin}

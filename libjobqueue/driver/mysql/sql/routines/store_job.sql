@@ -4,12 +4,19 @@
 -- push_procedure.sql, which make the push atomic. Because a function calls this procedure, it must
 -- neither control transactions nor return a result set.
 --
--- For an ordinary job, it checks that the id is free (step 1) and that the queue has room (step 2),
--- and inserts a row (step 4). ../schema/job.sql describes the columns, and ../queries/common.sql
--- the names in braces.
+-- An ordinary push checks that the id is free and that the queue has room, and inserts a row. The
+-- rest of the code is for two cases:
 --
--- The "journal" is a table of events, from which workers apply limits and advance batches and
--- chains after the caller has committed.
+-- - A reused id (steps 1, 4 and 5). The job "invoice-7" has finished, and is kept until 10:00. A
+--   push of that id at 09:59 is a duplicate. At 10:01 the old job has expired, and the push
+--   overwrites its row if maintenance has not deleted it yet.
+-- - A job in a group, such as a customer with a concurrency limit (steps 3 and 6). It is stored as
+--   blocked, and a worker makes it ready when the limit allows.
+--
+-- A push never updates limits, batches or chains itself. It adds events to the "journal", a table
+-- that workers read after the caller has committed.
+--
+-- ../schema/job.sql describes the columns, and ../queries/common.sql the names in braces.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
@@ -20,7 +27,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_delay_ms BIGINT,
     -- An absolute time that overrides p_delay_ms, or 0.
     p_at BIGINT,
-    -- The job's group or NULL. A job in a group is blocked until the group's limits let it run.
+    -- The job's group or NULL.
     p_group VARBINARY(128),
     -- Whether the job's end must be reported in the journal, for its batch or chain.
     p_journaled BOOLEAN,
@@ -55,7 +62,8 @@ store: BEGIN
     DECLARE v_old_queue, v_old_group VARBINARY({LANE_MAX});
     DECLARE v_old_header LONGBLOB;
 
-    -- The caller's snapshot may be too old to show a job with the id.
+    -- Under REPEATABLE READ, a plain SELECT sees the snapshot of the caller's transaction. Step 1
+    -- then misses a job that was pushed since, and only the INSERT detects the duplicate.
     DECLARE duplicate_key CONDITION FOR 1062;
     DECLARE EXIT HANDLER FOR duplicate_key SET p_result = 'duplicate';
     -- A SELECT INTO that finds no row leaves its variables as they are.

@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Applies the reports of a worker ("settlements") that need more than the deletion of a job.
--- settle.lua has checked that the worker still holds the jobs, and has deleted the stream entries
--- of those that are done, dead, retried or blocked. The operations (RDS_OP_*) are:
+--
+-- A ready or reserved job is an entry in a Redis stream, and jobs in other states are stored
+-- elsewhere. To retry job A in 5 seconds, settle.lua reads and deletes A's entry. This file then
+-- stores A again as a delayed job, with its error and its new count of failures.
+--
+-- For these operations (RDS_OP_*), the entry has already been deleted:
 --
 --   DELETE_WITH_KEY     done, and the job may hold a unique key
 --   DELETE_COORDINATED  done, and a limit, batch or chain must be told
@@ -11,6 +15,9 @@
 --   AWAIT               run again when a signal arrives, or after a timeout
 --   MARK_DEAD           failed for good
 --   BLOCK               wait until a concurrency or rate limit lets the job run
+--
+-- For these, it stays in the stream:
+--
 --   REQUEUE             give the job back, at its old position
 --   REQUEUE_RESCUED     the same, for a job that was recovered from a worker whose lease expired
 --   PROGRESS, STARTED   still reserved; store its progress, or that it has started
@@ -19,7 +26,8 @@
 -- A `settlement` has:
 --   op, data                            the operation and its encoded data
 --   priority, entry_id, delivery_count  the job's stream entry
---   id, job, meta                       the contents of that entry, if the operation needs them
+--   id, job, meta                       from that entry, if needed: the job's id, the encoded job,
+--                                       and its metadata, such as its counters
 --
 -- The read-only `context` has `queue` (the start of its key names), `now`, and three flags that
 -- save reads of empty hashes: may_have_delivery_data, has_rescued_jobs and any_has_attachments.
@@ -42,8 +50,9 @@ local function store_settled_job(context, records, settlement)
     local op = settlement.op
     local id = settlement.id
 
-    -- The job's last progress and its result are stored in the same field. The first call collects
-    -- the progress and the second the result, which therefore wins.
+    -- The order of these two calls matters. The first saves the job's last progress, and the second
+    -- its result, which must overwrite the progress. `operand` is a number whose meaning depends on
+    -- the operation, and `revision` is a retry's new payload, if any.
     local meta = take_delivery_state(context, settlement)
     local has_details, operand, counters, result, group, revision =
         decode_and_collect_changes(id, settlement.data)
@@ -71,7 +80,7 @@ local function store_settled_job(context, records, settlement)
     end
 end
 
--- Returns whether a job was requeued. Most writes are collected, and made together at the end.
+-- Returns whether a job was requeued.
 local function apply_complex_settlements(context, settlements)
     local queue = context.queue
     local has_requeued = false
@@ -108,6 +117,7 @@ local function apply_complex_settlements(context, settlements)
         end
     end
 
+    -- The helpers above have buffered most of their writes, so that many jobs share one command.
     write_collected_details(queue)
     store_records(queue, records)
     write_collected_retries(queue)
