@@ -2,9 +2,16 @@
  *
  * The parameters of the driver operation `push`, which stores new jobs.
  *
- * A job may have a unique key, which only one job of its queue owns at a time. The journal
- * (journal.h) is a queue's log of events, which the library's coordinator processes in the
- * background.
+ * A job may have a unique key, which only one job of its queue owns at a time. If job A owns the
+ * key "reindex:7", the effect of pushing B with that key depends on B's on_duplicate:
+ *
+ *     KEEP                    Nothing is stored.
+ *     REPLACE, A is waiting   A takes B's payload and due time, but keeps its own id.
+ *     REPLACE, A is running   B is stored as A's "successor", and waits for the key. A has at most
+ *                             one successor, so a further push replaces B.
+ *
+ * Two fields concern the queue's journal (journal.h), a log of events. The coordinator, code that
+ * runs in the workers, processes it in the background.
  *
  * A slice is "absent" if its pointer is NULL.
  */
@@ -20,10 +27,9 @@ enum {
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body,
      * group and due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
-     * If the owner is reserved or has saved steps or signals, the push creates or replaces its one
-     * successor: a job that waits for the key. A successor counts as delayed and cannot be
-     * reserved. It takes over the key atomically when the owner releases it, and then waits for its
-     * own due time.
+     * An owner that is reserved or has saved steps or signals gets a successor instead. That job
+     * counts as delayed and cannot be reserved. It takes over the key atomically when the owner
+     * releases it, and then waits for its own due time.
      *
      * A replaced job keeps its own dedup_ms, and is tracked if either push was. */
     JOBQ_DUPLICATE_REPLACE,
@@ -52,12 +58,13 @@ typedef struct jobq_push {
 
     /* --- whether it is stored --- */
     jobq_slice unique; /* the unique key; absent = none */
-    /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
+    /* Keeps repeated REPLACE pushes from postponing a job forever: it is due at most this long
+     * after its original push. 0 = no limit. */
     int64_t max_wait_ms;
     uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
     bool fresh_id;        /* the id was just generated, so the driver need not check it */
     bool idempotent;      /* the caller accepts an existing id; drivers ignore this */
-    bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
+    bool ignore_capacity; /* store it even if the queue is full; only in kv_commit (kv.h) */
     /* An optional condition, evaluated atomically with the push. The job is stored only if the
      * first column of the first row is not NULL, 0 or an empty string. On Redis the script must not
      * return nil, false or 0. */

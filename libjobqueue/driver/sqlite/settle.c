@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the outcomes that a worker reports for its reserved jobs, which are called settlements:
- * done, retry, requeue (return to the old position), block (wait for a limit) or dead. exchange.c
- * calls jobq__sqlite_settle, at the end of this file, within its transaction. Reports about a job
- * that is still running, such as its progress, arrive the same way (update_reserved).
+ * Records a "settlement": what a worker reports about a job that it has reserved. exchange.c calls
+ * jobq__sqlite_settle, at the end of this file, within its transaction.
  *
- * The reservation that matches the lease token is deleted first, and the job is changed only
- * if that succeeds. A worker that has lost its lease therefore changes nothing. The token consists
- * of the job's primary key (seq) and a random number (nonce).
+ * A job is a row of jobqueue_job, with the primary key `seq`. An unfinished job also has an "index
+ * entry", a row in the table of its state. A settlement first deletes the one in jobqueue_reserved.
+ * If the worker has lost its lease, no row matches its token and nothing changes. Otherwise:
  *
- * Concurrency and rate limits count jobs by group, such as a customer. A job that they have let
- * through has an admission: flags that make it occupy a slot of the limit. Releasing the slot is
- * written to the journal, the queue's event log, so that the group's next job can run.
+ *     settlement   the job                       new index entry             its slot
+ *     DONE         is deleted, or kept as done   none                        is released
+ *     RETRY        gets a new due time           delayed, ready or blocked   is released
+ *     REQUEUE      returns to its old position   ready or rescued            is kept
+ *     BLOCK        waits for a limit             blocked                     is released
+ *     DEAD         has failed permanently        none                        is released
+ *
+ * Only jobs under a limit have slots. If the group "acme" may run two jobs at a time, it has two,
+ * and a job's "admission" flags say that it occupies one. A change of these flags is written to the
+ * journal, the queue's event log, from which workers learn that acme's next job can run.
  */
 #include "driver/sqlite/sql/queries/job_details.sql.inc"
 #include "driver/sqlite/sql/queries/settle.sql.inc"
@@ -70,9 +75,8 @@ static int store_error_result_and_history(sqlite_store *store, const jobq_settle
     return rc ? rc : jobq__sqlite_add_history(store, seq, settlement->history);
 }
 
-/* Deletes the job, or keeps it as done for keep_ms. A tombstone is a done job without its body and
- * its saved intermediate results (attachments). It is kept only to detect a repeated push of its
- * id. */
+/* Deletes the job, or keeps it as done for keep_ms. A "tombstone" is kept only to detect a repeated
+ * push of its id, so it needs neither its body nor its saved steps (attachments). */
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the events of flows (chains, batches and graphs of jobs, their "members") from a queue's
- * journal, which is its event log. Two kinds of entries matter:
+ * Turns the entries of a queue's journal, its event log, into a list of events for advance.c, which
+ * applies them to flows. A flow is a chain, batch or graph of jobs, its "members".
  *
- * - The store writes one when something happens to a member, such as "this job is done".
- * - A message from a client or another queue has any number of events, such as "cancel the
- *   flow".
+ * A flow's state is stored in the queue of its first member. A transaction changes only one queue,
+ * so queues forward events to each other in messages. Take the chain Prepare, Export, Send, whose
+ * first job runs in "default" and the others in "mail":
  *
- * One transaction (`txn`), called a "round", handles many entries. It applies the events of the
- * flows that are stored in this queue, their "home", and forwards the others (advance.c).
+ *     journal of   entry                    event       event->to   advance.c then
+ *     mail         the job Export is done   DONE        default     forwards the event
+ *     default      a message from mail      DONE        default     updates the chain, sends PUSH
+ *     mail         a message from default   PUSH Send   mail        pushes Send
+ *
+ * An entry about a job is one event, whereas a message can have many. Clients send messages too,
+ * for example to cancel a flow. One transaction, called a "round", handles many entries.
  */
 #include "orchestration/flows/journal.h"
 
@@ -25,6 +30,8 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     size_t events = 0, bytes = 0;
 
     for (size_t i = 0; i < count; i++) {
+        /* An id without an event marks a message about one job, from an application's
+         * transaction. */
         const bool is_about_one_job = entries[i].event != JOBQ_JOB_EVENT_NONE || entries[i].id.p;
 
         events += is_about_one_job ? 1 : jobq__message_event_count(&entries[i]);
@@ -57,9 +64,8 @@ static jobq__loaded_flow *prefetch_flow(jobq__flow_updater *updater, const jobq_
 
     if (!flow)
         return NULL;
-    /* A member's "node" is the record that lists the members that wait for it. The kind of the flow
-     * is not known yet, so only one node per flow is prefetched: a chain needs no more, and a batch
-     * has no nodes. */
+    /* When Export is done, its "node" record says that Send comes next. One node is enough for a
+     * chain, and a batch has none. The kind of flow is not known yet, so prefetch just one. */
     if (is_first_event_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
     jobq__flow_prefetch_job_event(txn, event);
@@ -84,9 +90,9 @@ static jobq__pending_flow_event **append_event(jobq__flow_updater *updater,
 
 /* Turns a journal entry into an event. Returns false if it is not about a member or callback.
  *
- * All types of event share the fields `count` and `data`. Here, `count` is the code for why a job
- * is dead. `data` is the result of a done job. For other jobs it is their queue, where the home
- * queue can look up the error. */
+ * The job's header names its flow. The event's general-purpose fields carry the outcome: a done job
+ * has its result in `data`. A dead job has the reason in `count`, and in `data` the queue where its
+ * error can be looked up. */
 static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
 {
     jobq__header header = {0};

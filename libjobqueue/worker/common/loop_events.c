@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Emits two events in the processes that run handlers (child/child.c and inline/inline.c), if the
- * application listens to them:
+ * Emits the events of a process that runs handlers (child/child.c and inline/inline.c), and keeps
+ * it from starting jobs while the application's listeners fail.
  *
- * - `looping` is emitted before each job, and at the polling interval while idle. As in Laravel, a
- *   listener can veto new jobs, for example in maintenance mode. No job then starts until the next
- *   `looping` event.
- * - `idle` is emitted once each time the process runs out of jobs.
+ *     child.started  when the process starts; this file only repeats it after a failure
+ *     looping        before each job, and periodically while idle. As in Laravel, a listener can
+ *                    veto new jobs until the next `looping`, for example in maintenance mode.
+ *     idle           when the process runs out of jobs
  *
- * A `looping` or `child.started` listener may fail, for example because the application's database
- * is down. The language binding then calls jobq_worker_back_off. The process starts no job, and
- * emits the event again after 0.5 s, 1 s and then every 2 s. The failure also begins an application
- * outage (`app_outage` in shared memory), in which the whole worker reports that it is not ready.
- * The outage ends when the listeners succeed in any process.
+ * The library does not call listeners itself. The PHP or Python binding asks it in a loop for the
+ * next "step", a job or an event, so to emit an event is to return it. If a listener throws, the
+ * binding calls jobq_worker_back_off. That begins two things:
  *
- * The library does not call listeners itself. The binding asks it in a loop for the next "step",
- * which is a job or an event. worker->loop (loop_events.h) holds this process's state in between.
+ * - a backoff of this process (worker->loop), which starts no job and repeats the event later;
+ * - an outage of the whole worker (`app_outage` in shared memory), which reports "not ready" until
+ *   the listeners succeed in any process.
+ *
+ * For example, the processes A and B have a `looping` listener whose database is down for 1 s:
+ *
+ *     0.0 s  A fails, and backs off for 0.5 s. The outage begins, with min_end_ms at 0.5 s.
+ *     0.2 s  B succeeds with cached data. That is before min_end_ms, so the outage continues.
+ *     0.5 s  A fails again, and backs off for 1 s. Further backoffs would last 2 s.
+ *     1.5 s  A succeeds. jobq__loop_end_step ends the outage.
  */
 #include "worker/common/loop_events.h"
 
@@ -171,11 +177,7 @@ static void stop_finite_worker(jobq__control_block *block)
         jobq__control_block_set_exit_code(block, 1);
 }
 
-/* Returns the earliest time at which a successful listener may end the outage.
- *
- * Suppose that the database is down, but a listener in another process still succeeds with cached
- * data. To keep that success from ending the outage at once, the outage lasts at least until this
- * process tries again.
+/* Returns min_end_ms. An outage lasts at least until the process that has failed tries again.
  *
  * If a job reported the failure, the listeners may not use the database at all. The outage then
  * lasts longer, so that the next job has time to report the failure again. */

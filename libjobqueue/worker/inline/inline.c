@@ -3,16 +3,19 @@
  * The loop of an inline worker, which runs one job at a time in the calling process. It serves a
  * worker with processes = 0, and the bindings' run_next(), which runs at most one (`single_job`).
  *
- * The language binding calls jobq__inline_next repeatedly; start reading there. Each call:
+ * The "scheduler" is the code that fetches jobs, renews their leases and stores their outcomes. In
+ * a pool it has its own process. Here it takes turns with the application: the PHP or Python
+ * binding calls jobq__inline_next in a loop, and gets a "step" that says what to do. For example:
  *
- * 1. returns an event for the application's listeners, if one is due;
- * 2. otherwise starts and returns a job, if one has been fetched;
- * 3. otherwise runs the scheduler, which stores outcomes and fetches or waits, and goes back to 1.
- *
- * Its result, a JOBQ_STEP_* value or `step`, tells the binding what to do next.
+ *     call  the scheduler                        the step         the binding then
+ *     1     fetches job A                        JOBQ_STEP_JOB    runs A, which throws
+ *     2     stores A's retry, fetches job B      JOBQ_STEP_EVENT  calls listeners of job.retrying
+ *     3     has B already                        JOBQ_STEP_JOB    runs B
+ *     4     stores B as done, waits for a job    JOBQ_STEP_STOP   leaves the loop
+ *           until SIGTERM arrives
  *
  * The scheduler stands still during a job, so the lease is first extended to cover the job's
- * timeout. Its `control_block` says whether the worker is stopping or paused.
+ * timeout. scheduler->control_block says whether the worker is stopping or paused.
  */
 #include "worker/inline/inline.h"
 
@@ -45,8 +48,8 @@ static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflig
 {
     int64_t lease_ms;
 
-    /* If the store has failed since the fetch, the reservation may be lost. A job on its last try
-     * is then requeued, because it could otherwise run twice. */
+    /* If the store has failed since the fetch, another worker may have the job by now. A job on its
+     * last try must not run twice, so it is given back and fetched again. */
     if (jobq__write_ahead_must_refetch(scheduler, inflight)) {
         jobq__jobs_requeue_prefetched(scheduler);
         return false;
@@ -92,15 +95,13 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     if (rc < 0)
         return rc;
 
-    /* If the application looks up handlers on demand, the handler's options may still be unknown
-     * (unresolved). The binding then reports the options and hands the job back without running it,
-     * so this does not count as a start. */
+    /* An "unresolved" job does not run yet. The binding only looks up its handler, reports that
+     * handler's options and hands the job back (requeue_resolved in job.c). */
     if (!worker->job.policy.unresolved)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    /* A `failed` callback needs the job that has failed. Only a pool's children are sent a packed
-     * copy of that job, so here it is read from the store. */
+    /* A `failed` callback needs the job that has failed, which this reads from the store. */
     if (inflight->delivery->is_hook_job)
         return jobq__hook_open(worker, /* packed_n */ 0);
     return JOBQ_STEP_JOB;
@@ -197,7 +198,7 @@ static void refresh_input(struct jobq__inline *state)
     update_demand(&scheduler->input, &scheduler->worker->loop);
 }
 
-/* Waits as long as the policy asks, but not past the next systemd keep-alive or `looping` event. */
+/* Waits for actions->wait_ms, but not past the next systemd keep-alive or `looping` event. */
 static void wait_for_work(struct jobq__inline *state, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = state->scheduler;

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * How many jobs a worker may reserve in advance (as many as it finished in the last time window),
- * and how long they may wait before they are returned to the store. prefetch.h explains the rule.
- * demand.c turns this allowance into the size of a fetch, and assign.c enforces the timeout.
+ * Decides how many jobs a worker may reserve before a child process is free to run them, and how
+ * long they may wait. demand.c turns that count into the size of a fetch. assign.c enforces the
+ * timeout, by returning the jobs to the store for other workers.
+ *
+ * By default, a worker prefetches about 30 ms of work. It counts the jobs that it finishes in
+ * windows of that length, and may prefetch as many. With four busy children, that is about 120 jobs
+ * if each takes 1 ms, 12 if each takes 10 ms, and none if each takes a second.
  */
 #include "worker/scheduler/prefetch.h"
 #include "driver/driver.h"
@@ -17,9 +21,9 @@ enum {
     FIXED_COUNT_TIMEOUT_MS = 1000
 };
 
-/* Returns the duration of two store round trips, which is added to the window and the timeout. It
- * uses the faster of the last two measurements, so that a single slow call does not lengthen
- * them. */
+/* Returns the duration of two store round trips. The window and the timeout grow by this much,
+ * because the prefetched jobs must last until more arrive from a distant store. The faster of the
+ * last two measurements is used, so that a single slow call has no effect. */
 static int64_t pipeline_ms(const jobq__prefetch *prefetch)
 {
     return 2 * jobq__min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);
@@ -69,6 +73,7 @@ void jobq__prefetch_reset(jobq__prefetch *prefetch)
     prefetch->finished = prefetch->finished_before = 0;
 }
 
+/* The current window may have only just begun, so the previous one counts if it had more jobs. */
 int64_t jobq__prefetch_count(jobq__prefetch *prefetch, int64_t now_ms, int64_t processes)
 {
     int64_t count = prefetch->fixed_count;

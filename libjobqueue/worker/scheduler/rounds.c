@@ -3,10 +3,18 @@
  * Decides when this worker runs a round for each of its queues. A round is one run of the
  * coordinator, the code that applies limits, fires schedules and advances chains and batches.
  *
- * A queue needs a round when one of its timers is due, such as a schedule's next run, or when this
- * worker could use jobs that were blocked by a limit which now has room. queue->status, which
- * fetches keep up to date, shows both. A round must wait while another process has the queue's
- * claim, a lock that expires.
+ * Each fetch returns the status of the queues that it reads, from which the next round follows:
+ *
+ *     queue->status shows                                      next round
+ *     a schedule that is due, or a finished job of a batch     now ("pending work")
+ *     blocked jobs that their limit now allows ("runnable")    likewise, if the worker wants jobs
+ *     a timer in 20 s, such as a schedule's next run           in 20 s
+ *     a timer in an hour                                       60 s after the last ("periodic")
+ *     nothing                                                  never, unless the queue is paused
+ *
+ * The worker's loop calls jobq__rounds_update_input to learn when to wake up, and then
+ * jobq__rounds_run_due. Both visit only the "active" queues. Normally all queues are active, but a
+ * worker with very many ignores the idle ones (active.h).
  *
  * There are two clocks. Names with `store`, and the times in queue->status, use the store's. Names
  * with `mono`, scheduler->now_ms and the worker's deadlines use the local monotonic clock.
@@ -65,8 +73,8 @@ static bool clock_was_set_back(const jobq__coordinated_queue *queue, int64_t sto
     return queue->status.due_at_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS;
 }
 
-/* Returns the store time of the next round for a queue that has no work now, or NEVER.
- * Normally that is when its next timer is due. "Periodic" rounds run earlier in two cases:
+/* Returns the store time of the next round for a queue without pending work, or NEVER.
+ * Normally that is when its next timer is due. Periodic rounds run earlier in two cases:
  * - If the store's clock is set back by an hour, a timer would fire an hour late, and only a round
  *   corrects it. A queue with a timer therefore gets a round every MAX_TIMER_WAIT_MS, and at once
  *   if the worker notices the change.
@@ -87,7 +95,8 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
 }
 
 /* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or
- * NEVER. A round waits for the end of this worker's backoff and of another process's claim. */
+ * NEVER. Even pending work waits while this worker backs off after a failed round, and while
+ * another process has the queue's lock (its "claim"). */
 static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -103,7 +112,6 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     return jobq__max(wanted_store_ms, allowed_store_ms);
 }
 
-/* Whether to run a round now. Pending work may have to wait, and a periodic round needs none. */
 static bool is_round_due(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     return next_round_at(scheduler, i, store_now_ms) == store_now_ms;
@@ -130,11 +138,8 @@ static int64_t round_deadline(const jobq__scheduler *scheduler,
     return due_mono_ms;
 }
 
-/* Returns the monotonic time at which the queue's status must be read again.
- *
- * A worker with very many queues ignores those that it knows to be idle, and the others are
- * "active" (active.h). An idle queue needs no polls, so the interval starts when the queue becomes
- * active. */
+/* Returns the monotonic time at which to read the queue's status if no fetch has done so. A worker
+ * that is busy with long jobs does not fetch, but must still notice that a round is due. */
 static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
 {
     const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
@@ -168,8 +173,7 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
     }
 }
 
-/* Keeps the queues that need a round from being ignored as idle. "Runnable" jobs are blocked ones
- * whose limit now has room. */
+/* Selects the queues that need a round to stay active, even if they have no job to fetch. */
 void jobq__rounds_keep_active(jobq__scheduler *scheduler)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);

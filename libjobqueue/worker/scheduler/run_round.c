@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
  * Runs one round for a queue, and acts on the result. A round is one run of the coordinator, the
- * code that applies limits, fires schedules and advances chains and batches. It "admits" (makes
- * ready) jobs that were blocked by a limit. Those that their limit would allow now are "runnable".
+ * code that applies limits, fires schedules and advances chains and batches.
  *
- * Fetches and rounds depend on each other:
- * - A fetch measures what the next round should admit: queue->demand jobs, of at least
- *   queue->min_priority. A less urgent job would only wait behind the ready ones.
- * - If the worker serves "high" before "low", its fetches leave out the later queue, "low", while
- *   "high" has runnable jobs that await a round.
+ * Jobs under a limit reach a worker through fetches and rounds in turn. Suppose that a worker
+ * serves "high" before "low", and that "high" has a concurrency limit of 3 and ten new jobs:
  *
- * A round ends in one of three ways:
- * - It commits. The worker saves the queue's new status, and fetches the jobs that became ready.
- * - Another process has the queue's claim, a lock that expires. The worker tries again shortly.
- * - It fails. The rounds of this queue back off, while other queues continue.
+ * 1. The ten jobs are "blocked", so no fetch returns them. Because the limit has room, the status
+ *    of "high" says that it has "runnable" jobs.
+ * 2. A fetch finds "high" empty, and notes in queue->demand how many jobs the worker could use.
+ *    It leaves out "low", whose jobs would overtake the runnable ones.
+ * 3. A round "admits" as many jobs as the demand and the limit allow, say 3. They are now ready.
+ * 4. The next fetch takes those 3. No job is runnable any more, so it includes "low" again.
+ *
+ * This file does step 3 and requests step 4. If the round fails, or another process has the queue's
+ * lock (its "claim"), the worker tries again later. Its other queues continue meanwhile.
  */
 #include "worker/scheduler/run_round.h"
 
@@ -39,9 +40,9 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
 
 /* Runs no round of the queue for `ms`.
  *
- * An idle worker normally waits on the store, which wakes it when a round is due. Unless the delay
- * is recorded there too (`is_stored`), each wait would end at once, so the worker polls
- * meanwhile. */
+ * The store wakes an idle worker whenever a round is due. If the store does not know of this delay,
+ * it would wake the worker over and over, so the worker polls instead. `is_stored` means that it
+ * does know, because the failed round has kept the claim for that long. */
 static void delay_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
                          bool is_stored)
 {
@@ -91,10 +92,12 @@ static void prepare_next_fetch(jobq__scheduler *scheduler, jobq__coordinated_que
     const bool had_runnable = queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
     const bool has_runnable = round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 
-    /* Jobs that are still runnable are admitted only after a fetch has shown a demand for them. A
-     * queue that had runnable jobs has held up the later queues, which may have jobs waiting. */
+    /* Fetch in order to take the ready jobs, to measure the demand for those that are still
+     * runnable, or to serve the queues that were left out, such as "low" above. */
     if (made_jobs_ready || has_runnable || had_runnable)
         jobq__scheduler_request_fetch(scheduler);
+    /* Do not base another round on the same fetch. If jobs of priority 5 filled that fetch, it has
+     * set min_priority to 5, so that no less urgent job is admitted only to wait behind them. */
     if (made_jobs_ready || has_runnable || round->min_priority > 0)
         queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
     if (made_jobs_ready)
@@ -107,12 +110,12 @@ static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_que
                          const jobq__round_params *round)
 {
     queue->status = round->status;
-    /* Jobs that were pushed before their limit was set are blocked in portions, one before each
-     * round. If some remain, the next round is due at once. */
+    /* Jobs that were pushed before their limit was set are still ready. rounds.c blocks some of
+     * them before each round, so rounds must continue until none is left. */
     if (queue->must_block_ready_jobs)
         queue->status.due_at_ms = round->now_ms;
     queue->last_round_store_ms = round->now_ms;
-    /* If the next timer later seems further away than now, the store's clock was set back. */
+    /* This distance should only shrink. If it grows, rounds.c knows that the clock was set back. */
     queue->timer_distance_ms =
         round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
     queue->reported_ms = scheduler->now_ms;

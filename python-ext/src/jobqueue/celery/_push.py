@@ -132,10 +132,20 @@ def _push_with_free_id(
 def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
     """Returns the metadata that Queue.forget() needs to erase all tasks of one person.
 
-    $origin     the id and hashed arguments of the task that published this one
-    $container  the task only calls or publishes other tasks
-    $eraser     the message contains signatures of other tasks, in its canvas or its arguments
-    $chord      the id of the chord that waits for the task
+    Take the chain export.s(user_id=42) | mail.s(). Only `export` is pushed at first, with `mail`
+    inside its message. `mail` later gets a job of its own, whose arguments do not name the user.
+    These entries let forget() find it at both stages:
+
+    $eraser     Set on `export`, because its message contains other tasks. The C library cannot
+                decode them, so it asks _erasure.py to list them.
+    $origin     Set on `mail`. It has the id and the hashed arguments of `export`, so that
+                user_id=42 matches `mail` too.
+
+    Two more entries serve other kinds of canvas:
+
+    $container  The task, such as celery.chunks, only runs or publishes the tasks in its message.
+                It is erased if they match.
+    $chord      The id of the chord that waits for the task, and whose body gets its result.
     """
     context = {"$origin": call.origin} if call.origin else {}
     # Every serialized signature has this key, so a text search finds one without decoding.
