@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Adds a worker's completed jobs to a queue's history (history.h), in three stages:
+ * Writes a queue's history: short summaries by which operators can list completed jobs after the
+ * jobs were deleted. To save writes, summaries are stored in chunks of up to one second or about 15
+ * kB. Suppose that a worker completes 20 jobs within a second:
  *
- *  1. jobq__history_add appends a job's summary to a chunk in memory. A chunk takes the jobs of one
- *     second, or about 15 kB.
- *  2. jobq__history_collect turns each chunk into two entries for the store's activity log: the
- *     chunk itself, and an addition to the history's total size (history_totals.h).
- *  3. Once the caller has written those, jobq__history_trim evicts the oldest stored chunks if the
- *     total exceeds the option `history_size`.
+ * 1. jobq__history_add appends each summary to a chunk in memory, which reaches 1280 bytes.
+ * 2. jobq__history_collect makes two entries for the activity log, the store's table of time
+ *    series. One holds the chunk. The other adds 20 jobs and 1280 bytes to that day's totals, which
+ *    give the size of the history without reading it. The caller writes both.
+ * 3. If the totals exceed the option `history_size` (max_mb), jobq__history_trim evicts the oldest
+ *    stored chunks, and subtracts them from the totals.
+ *
+ * The store tells a queue's chunks apart by their time and `label`, which holds a random key. It
+ * measures them by `weight`, in units of JOBQ__CHUNK_ROW_BYTES (128), so this chunk weighs 10.
  */
 #include "core/history_writer.h"
 
@@ -35,8 +40,7 @@ typedef struct jobq__chunk {
     unsigned char label[JOBQ__CHUNK_KEY_BYTES];
 } buffered_chunk;
 
-/* Includes the overhead of a row in the store. That overhead is also the unit of an entry's
- * `weight`, the measure by which the store evicts. */
+/* Includes the estimated overhead of a row in the store. */
 static int64_t chunk_size(const buffered_chunk *chunk)
 {
     return (int64_t)chunk->data.n + JOBQ__CHUNK_ROW_BYTES;

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
  * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This file removes
- * the copies of their data from flows. A flow is a chain, batch or graph of jobs, its "members". A
- * batch that mails all customers, for example, remains, and loses only what it has stored about the
- * job for user 42.
+ * the copies of their data from flows. A flow is a chain, batch or graph of jobs, its "members". It
+ * numbers them with an `index`, and its callbacks, such as `catch`, come after them.
  *
- * A flow is stored in the key-value map of one queue, its `home`. These records can have such data:
+ * A flow's records are in the key-value map of one queue, its `home`. Erasing Mail(42) from the
+ * chain Mail(41), Mail(42), Mail(43) changes these:
  *
- * - its summary has the first error;
- * - a member's node has the payload, until the member is enqueued;
- * - a member's result is stored when it has ended.
+ *   record                what it holds                                  after the erasure
+ *   the member's node     its job, until that is enqueued                removed
+ *                         its dependents: Mail(43) waits for it          kept
+ *   the member's result   what the job returned                          marked as erased
+ *   the flow's summary    the job's error, if it was the first to fail   "the job was deleted"
  *
- * Matching members are first collected in erasure->members, and then erased in transactions that
- * each cover many of them. New members go to the front of that list, before the committed ones.
+ * erase.c finds the members that are in a queue, and jobq__erasure_search_flows finds the others.
+ * Both add them to the front of erasure->members. jobq__erasure_commit_members then erases them,
+ * many per transaction, and stops at the first one that an earlier call has committed.
  */
 #include "api/admin/erase_members.h"
 
@@ -64,7 +67,7 @@ static void erase_member(jobq__txn *txn, jobq__erased_member *member)
     if (!jobq__flow_summary_get(txn, flow, &summary))
         return;
 
-    /* Later steps use these facts to find the jobs that depended on this one. */
+    /* The erasure later uses these facts to find the jobs that depended on this one. */
     member->has_dependents = node.dependents.n > 0;
     member->parent_has_outcome = summary.is_reported;
     member->is_first_failure = jobq__slice_equal(summary.failure.job_id, member->job_id);

@@ -12,9 +12,15 @@
  *    is subject to a limit is "blocked" until the coordinator "admits" it.
  * 5. It marks the job as running, so that an expired lease counts as a crash.
  *
- * The handle (`jobq_queue`, which serves any number of named queues) fetches in the name of a
- * "spare worker", a record in the store that holds the lease. Step 5 hands that record over to the
- * job. After an error it is abandoned instead, and the next call requeues any job that it holds.
+ * In the store, a lease belongs to a worker record and covers all of that worker's jobs. Here each
+ * job needs its own lease, and thus its own record. The client's handle (`queue`, which serves any
+ * number of named queues) keeps a record without jobs ready, the "spare worker". Suppose that this
+ * is W1, so that step 2 reserves job A in the name of W1:
+ *
+ * - If A starts, it takes W1 with it. A call that is made while A runs creates a new spare, W2.
+ * - If A is given back, W1 remains the spare.
+ * - After an error, W1 may still hold A, which nobody will run. The error paths therefore "abandon"
+ *   W1, which makes the next call requeue its job and delete it.
  */
 #include <string.h>
 
@@ -315,8 +321,8 @@ static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *reje
                              res->cancel_request, decode_error, rejection);
 }
 
-/* Starts the fetched job and returns 1, or gives it up and returns 0. May return an error code.
- * Sets *was_blocked if the job is left to wait for a limit. */
+/* Starts the fetched job and returns 1, or has the store requeue, postpone, end or block it and
+ * returns 0. May return an error code. Sets *was_blocked if the job is left to wait for a limit. */
 static int deliver_or_give_up(reserve_context *ctx, const fetch_findings *findings,
                               bool *was_blocked)
 {

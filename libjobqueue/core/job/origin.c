@@ -3,15 +3,18 @@
  * Lets a request to erase the jobs with an argument, such as user_id=42, also find the jobs that
  * derive from them, such as the later jobs of a Laravel chain.
  *
- * A job's context is a map of strings that is stored with it. In a derived job, the key "$origin"
- * has the id of the job that it derives from, and a hash of each of that job's own and inherited
- * arguments:
+ * Each job is stored with a map of strings, its context. In a derived job, the key "$origin" has
+ * the id of the job that it derives from, and the arguments that it inherits. They are hashed, so
+ * that personal data is not copied. If B derives from A, C from B, and D from C:
  *
- *     ID HASH HASH ...
+ *     id   own arguments   "$origin"                         found by user_id=42
+ *     A    user_id=42                                        yes
+ *     B    file=9          A HASH(user_id=42)                yes
+ *     C    user_id=7       B HASH(file=9) HASH(user_id=42)   no: its own user_id overrides that
+ *     D                    C HASH(user_id=7) HASH(file=9)    no
  *
- * A HASH has 8 hexadecimal digits for the argument's name, and then 16 for its value. Hashes are
- * used so that personal data is not copied. A job's own argument overrides an inherited one of the
- * same name.
+ * A HASH has 8 hexadecimal digits for the argument's name, and then 16 for its value, so that
+ * either can be compared alone.
  */
 #include "core/job/origin.h"
 
@@ -37,8 +40,8 @@ jobq_slice jobq__context_find(const jobq__header *header, const char *key)
     return jobq__slice(NULL, 0);
 }
 
-/* Copies the context entries that must outlive the job, and returns their number. They name its
- * origin, its Celery chord, the framework that helps to erase it, and the job that it repeats. */
+/* Copies the context entries that are kept after the job is deleted, as in the history of completed
+ * jobs, and returns their number. origin.h describes each key. */
 size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX])
 {
     static const char *const keys[JOBQ__KEPT_CONTEXT_MAX] = {

@@ -7,11 +7,17 @@
  * A worker that wants jobs runs a "round", a transaction (`txn`) on the queue's key-value map.
  * The round calls jobq__limits_run, at the end of this file.
  *
- * For example, the group "acme" has a concurrency of 2, two running jobs and five blocked ones.
- * One job ends, and the store adds an entry to the journal, the queue's event log. The next
- * round loads acme, lowers its usage to 1, and admits one job. If no worker wants a job yet,
- * acme enters the index of "runnable" groups, which is sorted by whose turn is next.
- * `next_groups` is the start of that index.
+ * Suppose that the group "acme" has a concurrency of 2, two running jobs and five blocked ones. One
+ * job ends, which the store notes in the journal, the queue's event log. The next round:
+ *
+ * 1. Loads acme, because the journal names it, and the groups that are next in line. The line is an
+ *    index of the "runnable" groups, those that could start a job. It is sorted by `turn`, a number
+ *    that grows whenever a group is served. `next_groups` is the start of that index.
+ * 2. Lowers acme's usage from 2 to 1, which makes it runnable.
+ * 3. Admits as many jobs as the worker wants, lowest turn first. If that is one job, and acme has
+ *    turn 70 and "globex" turn 60, globex is served and acme enters the index.
+ * 4. Stores the flag HAS_RUNNABLE, because acme still waits. Each fetch returns the queue's flags,
+ *    so the next worker that wants a job knows that it should run a round.
  */
 #include "orchestration/limits/admission.h"
 
@@ -33,9 +39,9 @@ void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
     jobq__next_groups_prefetch(round, next_groups);
 }
 
-/* Reads the admitted jobs that cannot start. For example, a job of priority 0 was admitted, and
- * then many jobs of priority 5 were pushed, so that round->min_priority is 5. The first job would
- * occupy a slot of its limit until they have all run. */
+/* Reads the admitted jobs that more urgent ones have overtaken. Suppose that a job of priority 0
+ * was admitted, but the worker is now busy with jobs of priority 5 (round->min_priority). The first
+ * job would occupy a slot of its limit until they have all run. */
 static jobq_peek_range read_overtaken_jobs(const jobq__round *round, const jobq__queue_state *queue)
 {
     jobq_peek_range overtaken = {.below_priority = round->min_priority, .limit = MAX_REVOKED};
@@ -45,8 +51,8 @@ static jobq_peek_range read_overtaken_jobs(const jobq__round *round, const jobq_
     return overtaken;
 }
 
-/* Blocks the admitted jobs again that more urgent jobs have overtaken. Their slots become free when
- * the next round reads the resulting journal entries. */
+/* Blocks those jobs again. Their slots become free when the next round reads the resulting journal
+ * entries. */
 static void revoke_overtaken_jobs(jobq__txn *txn, const jobq__loaded_groups *groups,
                                   const jobq_peek_range *overtaken)
 {
@@ -59,10 +65,9 @@ static void revoke_overtaken_jobs(jobq__txn *txn, const jobq__loaded_groups *gro
     }
 }
 
-/* A group's `turn` is a number, and the lowest is served first. If the round has read the runnable
- * index only up to turn 70, an unread group may have turn 71, so fairness.c knows the order only
- * that far. This returns the turn and name of the last group that was read, or the turn INT64_MAX
- * if there is no such bound. */
+/* Returns how far the order of the groups is known: the turn and name of the last one that was read
+ * from the index. If that has turn 70, a loaded group with turn 80 may not be next, because an
+ * unread one may have 71. The turn is INT64_MAX if there is no such bound. */
 static jobq__place last_known_place(const jobq__queue_state *queue,
                                     const jobq__loaded_groups *groups, const jobq_kv_range *next)
 {
@@ -116,14 +121,13 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
         groups = jobq__groups_load(round, &queue, &next_groups, &overtaken);
     }
 
-    /* Postpone the work that needs a record which cannot be decoded. An unreadable queue loses
-     * its flag HAS_RUNNABLE below, so a timer must bring workers back to its blocked jobs. */
+    /* Postpone the work that needs a damaged record. If that is the queue's own, this round ends
+     * early without HAS_RUNNABLE, so a timer has to cause the next one. */
     jobq__limits_set_aside_inputs(round, &queue, &groups);
     if (queue.unreadable && (txn->flags & JOBQ_QUEUE_HAS_RUNNABLE))
         jobq__limits_examine_later(txn, /* the whole queue */ jobq__slice_text(""));
 
-    /* txn->flags is stored with the queue, and workers get it with each fetch. Keep the two flags
-     * that say which kinds of limits the queue has. Those for remaining work are set at the end. */
+    /* Keep only the flags that say which kinds of limits the queue has. */
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !groups.items) /* no groups were loaded if the queue is unreadable */
         return;

@@ -2,13 +2,19 @@
  *
  * Keeps one damaged record of a queue's limits from stopping the whole queue.
  *
- * The usage of limits is stored in one record for the queue, and one for each group of jobs,
- * such as a customer's. Workers update them in "rounds", transactions whose "inputs" are the due
- * timers and the new entries of the journal, the queue's event log.
+ * Workers keep count of the jobs under each limit. They do so in transactions ("rounds"), whose
+ * inputs are due timers and the new entries of the journal, the queue's event log. One entry, such
+ * as "a job of the group acme is done", can update three records:
  *
- * Suppose that the record of the group "acme" cannot be decoded (is "unreadable"), and one of
- * its jobs ends. The round "sets aside" that entry, which stores it for a later retry, and goes
- * on with the other groups.
+ * 1. the queue's, which counts the jobs of all groups;
+ * 2. the group's, which counts those of the customer acme;
+ * 3. that of the job's batch or chain.
+ *
+ * Suppose that acme's record cannot be decoded. The round still makes updates 1 and 3, and sets the
+ * entry aside: it stores a copy for a later round to retry. The copy is edited so that the retry
+ * makes only update 2. If the queue's record is the damaged one, both 1 and 2 wait for the retry.
+ *
+ * The field `unreadable` of a queue or group is NULL, or names its damaged record.
  */
 #include "orchestration/limits/unreadable.h"
 
@@ -43,9 +49,7 @@ static void set_aside(jobq__txn *txn, jobq__input *input, const char *damaged_re
     jobq__buf_addf(jobq__txn_encoder(txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
     input->problem = jobq__txn_encoded(txn);
 
-    /* The same entry may also tell a batch or chain that its job has ended. This round still
-     * handles that event, so it is removed from the postponed copy, or the job would count
-     * twice. */
+    /* Remove the part for the batch or chain (update 3), or it would count the job twice. */
     entry->event = JOBQ_JOB_EVENT_NONE;
     entry->id = entry->header = jobq__slice(NULL, 0);
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
@@ -68,7 +72,7 @@ void jobq__limits_set_aside_inputs(const jobq__round *round, const jobq__queue_s
         group = groups->items ? jobq__groups_find(groups, name) : NULL;
         if (group && group->unreadable) {
             set_aside(round->txn, input, group->unreadable);
-            /* The retry must update only the group, because the queue has counted the entry. */
+            /* Keep the retry from repeating update 1. */
             input->entry.reason = JOBQ__ALREADY_APPLIED_TO_QUEUE;
         } else if (!group && queue->unreadable) {
             set_aside(round->txn, input, queue->unreadable);

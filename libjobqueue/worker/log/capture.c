@@ -1,17 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs in the master (the supervising process). It reads the stdout and stderr pipes ("streams") of
- * the children, which run jobs, and of the dispatcher, which logs the results. A job's output
- * should precede the line about its result, so each round (poll_streams) takes these steps:
+ * Forwards the output of a worker's processes, line by line. The master (their parent) reads the
+ * stdout and stderr pipes ("streams") of the children, which run jobs, and of the dispatcher, which
+ * logs the results.
  *
- * 1. Read the dispatcher's text, and hold it back in `deferred`.
- * 2. If there was any, note how many bytes are now in each child's pipe: its "backlog".
- * 3. Read and forward the children's text, which reduces the backlogs.
- * 4. Once no backlog is left, forward the deferred text.
+ * Suppose that job 7 prints "sent\n50%" and ends, and the dispatcher logs "job 7 done". The two
+ * texts are in different pipes, but should appear in that order. poll_streams therefore:
  *
- * A job may print "50%" without a newline. Such a line is "abandoned", and gets its newline, if the
- * job has ended and the pipe is then found empty. Each poll() is therefore preceded by noting the
- * child's oldest running job, which shows whether the line's job had ended by then.
+ * 1. Reads "job 7 done", and holds it back in `deferred`.
+ * 2. Polls the children's pipes again, since they may have been written after the first poll. The 8
+ *    bytes that it finds are that stream's `backlog`.
+ * 3. Reads the backlog, and forwards "sent". "50%" is buffered as a partial line.
+ * 4. Forwards "50%" with a newline. The line is "abandoned": its job has ended and the pipe is
+ *    empty, so no more of it can come.
+ * 5. Forwards the deferred text, now that no backlog is left.
+ *
+ * Jobs have serial numbers, so a child's oldest running job shows whether job 7 has ended. That
+ * number is read before each poll(). If it were read afterwards, the job could print the rest of
+ * its line and end in between, and step 4 would split the line.
  *
  * While the reader of an output is behind, the pipes that feed it are not read, which slows their
  * writers down. If that reader makes no progress for a second, lines are dropped instead.

@@ -1,27 +1,33 @@
 /* SPDX-License-Identifier: MIT
  *
- * Makes the worker's main store call, the exchange. To save round trips, this one call both records
- * the outcomes of ended jobs ("settles" them) and fetches new jobs. scheduler.c calls
- * jobq__exchange_run, and settle_and_fetch takes these steps:
+ * Makes the worker's main store call, the exchange. To save round trips, this one call both stores
+ * the outcomes of ended jobs ("settles" them) and fetches new jobs. Start at settle_and_fetch.
  *
- * 1. Build a settlement for each ended job.
- * 2. Choose the queues and the number of jobs to fetch. A fetch reads either the ordinary queues or
- *    the hook queues, whose jobs run the `failed` callbacks of dead jobs.
- * 3. Call the store.
- * 4. Report and free the settled jobs, and pass the fetched ones to accept.c.
+ * The job table (scheduler->jobs) has an `inflight` entry for each job that the worker has
+ * reserved. Suppose that A has ended, B is running, and the worker wants two more jobs:
  *
- * Other modules add to the request and read their part of the reply, to save calls of their own:
+ *   request                      reply   effect on the job table
+ *   settlement: A is done        ok      A is removed
+ *   settlement: B is at 40%      ok      B stays; such a settlement is called an "update"
+ *   fetch from "mail", want 2    C, D    C and D are added, and are PREFETCHED until their turn
+ *
+ * If the reply is lost, both settlements stay UNCONFIRMED, and are sent again. C and D may be
+ * reserved without the worker knowing it. The worker therefore "reconciles": it compares its table
+ * with the store's list of its jobs, and requeues those two.
+ *
+ * A fetch reads either the ordinary queues or the hook queues, whose jobs run the `failed`
+ * callbacks of dead jobs. It takes at most `want_rescued` jobs that were recovered ("rescued") from
+ * a dead worker, because such a job may kill this worker too.
+ *
+ * Other modules add to the request and read their part of the reply:
  *
  *   progress      the progress and logs of running jobs
  *   write_ahead   writes that must precede a job's start, such as releasing its unique key
  *   weights       the order of the queues, if they share the worker in fixed proportions
- *   coordination  asks whether a queue's limits, schedules or batches need processing
+ *   coordination  asks whether a queue needs a "round" of work on limits, schedules or batches
  *
- * A fetch takes up to `want` jobs. Only `want_rescued` of them may be "rescued" jobs, which were
- * recovered from a dead worker, because such a job may kill this worker too.
- *
- * The worker's main loop chooses its next action from scheduler->input. This file reads the loop's
- * deadlines there, and records what it has learned, such as that the queues are empty.
+ * What the reply shows, such as that the queues are empty, is noted in scheduler->input, from which
+ * the worker's main loop chooses its next action.
  */
 #include "worker/scheduler/exchange.h"
 
@@ -92,7 +98,6 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
     return !inflight;
 }
 
-/* Handles the reply to a write that leaves its job reserved. */
 static void handle_update_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                 const jobq_settlement *update)
 {
@@ -138,8 +143,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
-        /* A job that could not be entered is still reserved in the store. Reconciling finds it, by
-         * comparing the worker's jobs with the store's list (reconcile.h). */
+        /* A job that could not be entered is still reserved in the store. */
         scheduler->reconcile->needed |= !inflight;
 
         /* The dead worker may have left more jobs. A fetch takes only want_rescued of them and
@@ -189,7 +193,7 @@ static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int6
     if (settles_all && !fetches_hooks)
         jobq__write_ahead_attach(scheduler, exchange);
 
-    /* The writes for unique keys, rate limits and progress share the list of settlements. */
+    /* The updates follow the outcomes in the list of settlements. */
     if (scheduler->write_ahead->waiting_jobs > 0)
         exchange->settle_count = jobq__write_ahead_add_writes(scheduler, exchange->settle_count);
     exchange->settle_count = jobq__progress_add_writes(scheduler, exchange->settle_count);

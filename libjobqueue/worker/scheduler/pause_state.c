@@ -4,8 +4,15 @@
  * it, and returns its unstarted jobs to the store. Running jobs continue. If the whole worker is
  * paused, all its queues count as paused.
  *
- * The end of a pause (until_ms) is a time on the store's clock, 0 for "until resumed", or
- * JOBQ__NOT_PAUSED. The worker's main loop chooses its next action from scheduler->input.
+ * Suppose that an operator pauses "mail", the worker's queue number 1, until 12:05:
+ *
+ * 1. jobq__pause_state_load copies the request: queue_paused_until_ms[1] becomes 12:05. Such a
+ *    value is a time on the store's clock, 0 for "until resumed", or JOBQ__NOT_PAUSED. For a pause
+ *    of the whole worker, it is in requests.paused_until_ms.
+ * 2. jobq__pause_state_apply compares that with the clock, and sets paused[1]. It requeues the mail
+ *    jobs that wait in this process ("prefetched") or in a child process ("assigned").
+ * 3. It also sets a deadline in scheduler->input, which drives the worker's main loop. The loop
+ *    thus calls it again at 12:05, and it clears paused[1].
  */
 #include "worker/scheduler/pause_state.h"
 

@@ -4,11 +4,14 @@
  * locked the job's row. The worker does not wait for the lock. It keeps the job reserved, and
  * repeats the write (the "settlement") after a growing delay.
  *
- * A job's error and result normally stay in the shared memory ("slot") of the child process that
- * ran it until they are stored. Meanwhile, the child cannot reuse that memory or be replaced. A
- * lock may last long, so the data of a postponed job is moved out of the slot.
+ * In a worker with child processes, this code runs in the dispatcher, the process that fetches and
+ * settles jobs. Suppose that a job has failed in child 2 and is to be retried in 30 s. That report
+ * normally stays in the child's shared memory (its "slot") until it is stored. Meanwhile, child 2
+ * cannot reuse the memory or be replaced. A lock may last long, so the report is moved:
  *
- * In a worker with children, this code runs in the dispatcher, the process that fetches jobs.
+ *   what                      where to                                  if the dispatcher crashes
+ *   the error and result      `inflight`, the job's entry on the heap   they are lost
+ *   "failed, retry in 30 s"   inflight->delivery, in shared memory      the next one stores it
  */
 #include "worker/scheduler/postponed.h"
 
@@ -34,7 +37,7 @@ static bool copy_unless_owned(jobq_slice *bytes, char **own)
     return *own != NULL;
 }
 
-/* Copies the outcome to shared memory, where a new dispatcher would find it after a crash. */
+/* Saves what the next dispatcher would need to settle the job. */
 static void save_outcome_in_delivery(const jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
@@ -50,8 +53,8 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
 }
 
-/* Copies the job's error and result to the heap, and takes the job out of child->unsettled, the
- * number of ended jobs that still occupy the slot. If memory runs out, the job stays there. */
+/* Frees the job's part of the slot, and the child's overflow buffer if a large result is there.
+ * `unsettled` counts the ended jobs in the slot. If memory runs out, the job stays there. */
 static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||

@@ -1,8 +1,16 @@
 # SPDX-License-Identifier: MIT
 """The state that durable steps (see jobqueue/steps.py) share during one run of a job's handler.
 
-The steps write it. When the handler has ended, the worker reads it to learn whether a step has
-failed, or an undo, the function that reverses a step.
+A step is a part of a handler whose outcome is stored. Suppose that a handler has the steps "charge"
+and "ship", and that "ship" raises OSError but has tries left:
+
+1. The step saves the OSError in the job's Run, and raises Suspended to end the handler.
+2. The worker gets the OSError from take_retried_error(), and reports it to the listeners.
+3. Later, the handler runs again from the top, with a new Run. "charge" returns its stored result,
+   and "ship" is tried again.
+
+If the job gives up, the "undos" of its steps run, such as a function that refunds the charge. They
+are retried in the same way, and check_undos() tells the worker how they have ended.
 """
 from __future__ import annotations
 
@@ -34,8 +42,7 @@ class Run:
         self.branches = Branches(self.running)  # the handler's asyncio tasks
         self.active_waits = 0  # the calls of Wait.arun() that have not yet returned or raised
 
-        # If a step or undo raises and has tries left, the handler sees only Suspended. The real
-        # exception is kept here, so that the worker can report it when the run ends.
+        # The exception of the step or undo that has suspended the job.
         self.retried_error: Exception | None = None
         self.has_failed_undo = False  # retried_error comes from an undo, and is not logged yet
         # Set once InvalidStepValue was raised because a step's result could not be stored.
@@ -72,9 +79,9 @@ async def _in_thread(number: int, call: Callable[[], R]) -> R:
 def begin_in_branch(job: Job, begin: Callable[..., R], *args: Any) -> R:
     """Returns begin(*args), the C library's call that begins a step of any kind.
 
-    When a user retries a job, a failed step runs again only if the handler had not caught its
-    exception. An asyncio task (a "branch") that goes on to another step must have caught those
-    that were raised in it. begin_step() reports them to the library.
+    If a step has raised and the same asyncio task ("branch") begins another, the handler must have
+    caught the exception. The library is told so first, because a manual retry of the job repeats
+    only the failed steps whose exceptions were not caught.
     """
     Run.of(job).branches.begin_step(job)
     return begin(*args)

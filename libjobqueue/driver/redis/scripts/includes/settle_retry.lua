@@ -1,16 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores a reserved job that must run again: a retry, or a job that is blocked until a limit lets
--- it run. Its stream entry has already been deleted. A `settlement` is the worker's report, with
--- the job's `id`, `priority` and encoded `job`. `context` has the `queue` and the time `now`.
+-- Stores the jobs that a worker returns to be run later. The caller has already removed them from
+-- the reserved jobs. It calls settle_as_retry() or settle_as_blocked() for each job, and then
+-- write_collected_retries() once.
 --
--- Suppose that the jobs of the group "customer:7" may run only two at a time. A job that has one of
--- the two slots has nonzero `admission` flags, so
+-- The retry of a job without a group simply becomes delayed or ready. A group has limits: suppose
+-- that "acme" may run two jobs at a time. Its jobs wait in line ("blocked") until they get one of
+-- the two slots, which is noted in their `admission` flags. A returned job frees its slot:
 --
---   journal_change(queue, job, admission, 0)
+--   case                                  the job becomes               its flags become
+--   retry in 10 s                         delayed                       0
+--   retry in 10 s, acme runs in order     delayed, and holds up acme    ORDERED
+--   retry now                             blocked, like a new job       0
+--   retry now, acme runs in order         blocked, at the front         0
+--   must wait for a limit again           blocked, at the front         0
 --
--- means "the job gives up its slot, if it has one". The call appends the old and new flags to the
--- journal, the queue's event log. A worker reads that later, and gives the slot to a blocked job.
+-- Workers count the slots. journal_change(queue, job, old flags, new flags) informs them through
+-- the queue's event log, and does nothing if the flags are equal.
+--
+-- A `settlement` is the worker's report on one job, with its `id`, `priority` and `job` (what was
+-- pushed, encoded). `meta` has what changes between attempts, such as the counters and due time.
 
 --- @include "includes/base"
 --- @include "includes/edit_job"
@@ -24,9 +33,8 @@
 local undelayed_jobs = {} -- jobs that become ready or blocked
 local retried_meta_by_id = {} -- for :retrying, the index of jobs that wait for another try
 
--- Collects a job for make_ready_or_block(), which reads the settlement's id, priority, meta and
--- job. A job with a group becomes blocked, and any other job ready. A nonzero `admission` puts the
--- job at the front of its group, because it has already waited for its turn.
+-- Collects a job for make_ready_or_block(), which blocks it if it has a group. If `admission` is
+-- not 0, that function also puts the job at the front, clears its flags and calls journal_change().
 local function add_undelayed(settlement, encoded_meta, admission)
     if admission > 0 then
         encoded_meta = with_admission(encoded_meta, admission)
@@ -72,8 +80,7 @@ local function settle_as_retry(context, records, settlement, meta, delay_ms, rev
         admission = apply_revision(queue, settlement, revision, admission)
     end
 
-    -- The job gives up its slot. In a group that runs in strict order it keeps its turn, however,
-    -- so that later jobs do not overtake the retry.
+    -- In a group that runs in order, later jobs must not overtake the retry.
     local keeps_turn = has_flag(admission, JOBQ_ADMISSION_ORDERED)
     if meta.available_at > now then
         local kept_admission = keeps_turn and JOBQ_ADMISSION_ORDERED or 0
@@ -81,7 +88,6 @@ local function settle_as_retry(context, records, settlement, meta, delay_ms, rev
         add_delayed(records, settlement.id, settlement.priority,
             with_admission(encoded_meta, kept_admission), settlement.job, meta.available_at)
     elseif keeps_turn then
-        -- make_ready_or_block() will free the slot when it puts the job at the front of its group.
         add_undelayed(settlement, encoded_meta, admission)
     else
         journal_change(queue, settlement.job, admission, 0)
