@@ -5,6 +5,20 @@
  *
  * `f` is the filter, whose unused fields are NULL or 0. `s` is a "selection" (filter.h): the
  * validated filter with the caller's options.
+ *
+ * Most conditions compare one field. In addition, a bulk action leaves alone the jobs that were
+ * pushed after its start, the "cutoff" (s->until_ms). That could let part of a chain escape:
+ *
+ *     11:00  the application pushes the chain [ExportUser(user_id=42), SendFile(path)]
+ *     12:00  an operator starts to erase the jobs with user_id=42
+ *     12:01  ExportUser ends, and the chain enqueues SendFile
+ *
+ * SendFile is too new, and lacks the argument. Two options of the selection cover such jobs:
+ *
+ * - includes_late_members: the jobs of a flow (a chain, batch or graph that this library runs)
+ *   count as pushed when the flow was, at 11:00.
+ * - follows_origins: in a Laravel chain, SendFile names ExportUser as its "origin", and "inherits"
+ *   user_id=42 from it.
  */
 #include "api/admin/filter.h"
 
@@ -99,9 +113,8 @@ bool jobq_info_is_retrying(const jobq_info *job)
     return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
 }
 
-/* Returns when the application submitted the job. The jobs of a flow (a chain, batch or graph) are
- * all submitted when it is created, even if they are enqueued later. For callbacks, jobs that were
- * added to a running flow, and jobs without a flow (index -1), it is the time of enqueuing. */
+/* Returns when the job's flow was pushed, if the job was part of it from the start. Callbacks, jobs
+ * that were added later, and jobs without a flow (index -1) have their own time of enqueuing. */
 static int64_t submission_time(const jobq_info *job)
 {
     jobq_slice flow = {0};
@@ -114,20 +127,14 @@ static int64_t submission_time(const jobq_info *job)
     return is_initial_member ? jobq__flow_id_time_ms(flow) : job->record->enqueued_at_ms;
 }
 
-/* Returns the push time to compare with the "cutoff", s->until_ms. That is usually the start of a
- * bulk action, which leaves newer jobs alone.
- *
- * Suppose that a deletion starts at 12:00, and an older chain enqueues its next job at 12:01. With
- * `includes_late_members`, that job is backdated, so that it does not escape the deletion. */
+/* Returns the time at which the job counts as pushed, for comparison with the cutoff. */
 static int64_t effective_push_time(const jobq__selection *s, const jobq_info *job)
 {
     const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
 
     if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
         return enqueued_at_ms;
-    /* If Laravel itself runs the chain, its creation time is unknown. Its later jobs can be
-     * recognized, because they name an earlier one as their "origin". They count as pushed at the
-     * cutoff. */
+    /* If Laravel itself runs the chain, its push time is unknown. Use the latest that matches. */
     if (s->follows_origins && jobq__info_context(job, JOBQ__CONTEXT_ORIGIN).p)
         return s->until_ms;
     return submission_time(job);
@@ -150,11 +157,7 @@ static bool matches_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || age_from_ms > s->until_ms - f->newer_than_ms);
 }
 
-/* In the Laravel chain [ExportUser(user_id=42), SendFile(path)], SendFile "inherits" user_id=42
- * from its origin, ExportUser. Erasing that user's data must find both jobs, and so sets
- * `follows_origins`.
- *
- * Returns whether the job inherits name=value. A NULL slice as `name` matches any argument. */
+/* Whether the job inherits name=value from its origin. A NULL `name` matches any argument. */
 static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
                               const char *value)
 {

@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the exchange, a worker's main call: it settles jobs (records their outcomes) and
- * reserves new ones, normally in one round trip. The pipeline holds, as far as they are needed:
+ * Implements the exchange, a worker's main call, such as "jobs A and B are done; give me 10 more
+ * from mail or video". Recording the outcomes is called settling, and reserving the new jobs is
+ * called fetching. Both normally take one round trip, a pipeline of up to six steps:
  *
- * 1. settle.lua for each queue that has outcomes
- * 2. set_running.lua, which stores the jobs that the worker has started
- * 3. a GET of the control version, a counter of pauses, restarts and cancel requests
- * 4. reserve.lua, which reserves jobs
- * 5. the "direct read", an XREADGROUP that reserves jobs faster than a script can (fetch.c)
- * 6. end_idle.lua, if the worker was waiting for jobs
+ * 1. settle.lua records the outcomes, with one call per queue.
+ * 2. set_running.lua stores which jobs count as crashed if the worker dies.
+ * 3. A GET reads the control version, a counter of pauses, restarts and cancel requests.
+ * 4. reserve.lua reserves jobs.
+ * 5. A plain XREADGROUP, the "direct read", reserves more jobs, faster than a script can (fetch.c).
+ * 6. end_idle.lua records that the worker no longer waits for jobs.
  *
- * `exchange` has the caller's request, such as `want` jobs, and receives the results. `fetch`
- * collects what the replies have reported so far.
+ * If step 4 has changed the worker's lease, another round trip follows (sync_lease).
+ *
+ * The entry point is at the end. `exchange` has the caller's request and receives the results.
+ * `fetch` collects what the replies have reported so far. The add_* functions only append commands
+ * to the pipeline.
  */
 #include "driver/redis/exchange.h"
 
@@ -27,14 +31,15 @@ static uint32_t hash_queues(const jobq_exchange *exchange)
     return hash;
 }
 
-/* Initializes `fetch`, and remembers its queues for lease renewals and maintenance. */
+/* Initializes `fetch`, and tracks its queues: adds them to store->local.queues, the list that lease
+ * renewals and maintenance work through. */
 static int init_fetch(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
     jobq_exchange *exchange = fetch->exchange;
 
     fetch->queues_hash = hash_queues(exchange);
-    /* The first round trip reads all queues, but on a Cluster a script can read only one. */
+    /* The first round trip reads the queues before range_end. A Cluster allows one per script. */
     fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
     fetch->exhausted = true; /* until a reply shows that ready jobs remain */
     if (exchange->out) {     /* a failure restores the caller's list of jobs to this state */
@@ -43,8 +48,7 @@ static int init_fetch(rds_fetch *fetch)
         fetch->count_before = exchange->out->count;
     }
 
-    /* Each fetch chooses the stream for the next direct read. If that choice was made for the same
-     * queues, they are remembered already. */
+    /* The previous fetch has left its hash in store->direct. The same queues need no tracking. */
     if (store->direct.is_chosen && store->direct.queues_hash == fetch->queues_hash)
         return 0;
     if (exchange->want == 0)
@@ -134,8 +138,21 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
     return jobq__error_restore(&cause);
 }
 
-/* A worker may keep its jobs until its lease expires, and each of its queues has a copy of the
- * lease. This pipelines a restart of it in every queue that this connection has served. */
+/* A worker may keep its jobs until its lease expires. The lease is recorded in three places:
+ *
+ *   in each of its queues, in Redis   the expiry time
+ *   once per worker, in Redis         the list of those queues
+ *   in this process (rds_worker)      the expiry time, and the length of the stored list
+ *
+ * reserve.lua writes only the first, so the next two functions complete its work. For example:
+ *
+ *   the worker reserves                   fetch reports   what remains to be done
+ *   its first job, from mail              lease_started   note the expiry time, store the list
+ *   its first job from video              joined_queue    store the list
+ *   from mail, after the lease expired    lease_started   as at first, and restart it in video
+ */
+
+/* Pipelines a restart of the expired lease in every tracked queue. */
 static void add_lease_restarts(rds_store *store, const jobq_exchange *exchange)
 {
     const rds_names *queues = &store->local.queues;
@@ -148,9 +165,6 @@ static void add_lease_restarts(rds_store *store, const jobq_exchange *exchange)
     }
 }
 
-/* reserve.lua may have given the worker a new lease (lease_started), or extended its lease to a
- * further queue (joined_queue). This updates the two other records of that: this process's copy of
- * the lease, and the server's list of the worker's queues. */
 static int sync_lease(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
@@ -208,8 +222,8 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
 
     exchange->settled = false;
     rc = rc ? rc : init_fetch(&fetch);
-    /* On a Cluster, a job is found by its id through a "route" to its queue. Routes are in another
-     * hash slot, so settle.lua cannot write those that the outcomes need. */
+    /* Some outcomes add to the index from job ids to queues (routes.c). On a Cluster, that index is
+     * in another hash slot, which settle.lua cannot write. */
     rc = rc ? rc : jobq__redis_store_settle_routes(store, exchange);
     rc = rc ? rc : jobq__redis_add_settle_scripts(store, exchange, &batch, &scripts);
     rc = rc ? rc : run_pipeline(&fetch, scripts, batch);

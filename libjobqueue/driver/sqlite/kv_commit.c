@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores the decisions of the coordinator, the part of the library that applies limits, fires
- * schedules and advances batches (doc/internals/coordination.md). It has read a queue's state with
- * kv_read.c, and has taken the queue's claim, a lock that has a token and expires. One transaction
- * now does this:
+ * schedules and advances batches (doc/internals/coordination.md).
  *
- * 1. Check that the claim still has that token.
- * 2. Push jobs, and write key-value pairs.
- * 3. Delete the processed entries of the journal, the queue's log of job events.
- * 4. "Admit" jobs that were blocked by a limit, which makes them ready.
- * 5. Release the claim.
+ * Each queue has key-value pairs for the coordinator's state, a journal of events for it to
+ * process, and a "claim", an expiring lock with a token. Suppose that a limit allows one job at a
+ * time, so job B is blocked behind job A. The coordinator takes the claim and reads "A has ended"
+ * from the journal (kv_read.c). One transaction then stores its decision, a jobq_kv_commit:
  *
- * The token is commit->claim. If it is 0, this is a plain write that needs no claim.
+ *   field              effect
+ *   claim              check that the claim still has this token
+ *   pushes             push new jobs, such as the next one of A's chain
+ *   writes             set or delete keys, such as the limit's counters
+ *   entries, arrivals  delete the processed events, such as "A has ended", from the journal
+ *   messages           append events for a later run to the journal
+ *   moves              move jobs between lanes, the lines in which blocked jobs wait (lanes.c)
+ *   admissions         "admit" blocked jobs: B becomes ready
+ *   wake_at_ms, flags  store when the coordinator must run again, and release the claim
+ *
+ * Other code can make a "plain write", with claim = 0. That skips the first and the last step.
  */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
@@ -59,8 +66,6 @@ static int apply_changes(sqlite_store *store, int64_t queue_id, jobq_kv_commit *
     }
     rc = rc ? rc : jobq__sqlite_update_journal(store, queue_id, commit);
 
-    /* Blocked jobs wait in lists called lanes. A job whose name is paused, for example, moves to a
-     * separate lane, so that the jobs behind it can be admitted (lanes.c). */
     for (size_t i = 0; i < commit->move_count && rc == 0; i++)
         rc = jobq__sqlite_move_to_lane(store, queue_id, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
@@ -124,8 +129,6 @@ static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
 /* Whether the commit does more than release the claim. Only then is it worth a sync to disk. */
 static bool has_changes(const jobq_kv_commit *commit)
 {
-    /* The commit deletes the journal's processed `entries` and `arrivals` (notices that new jobs
-     * wait for a limit), and appends `messages` for a later run of the coordinator. */
     const size_t journal_changes =
         commit->entry_count + commit->arrival_count + commit->message_count;
     const size_t job_changes = commit->push_count + commit->move_count + commit->admission_count;

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and migrates the schema. The versions are stored in the view jobqueue_schema_version,
- * because PRAGMA user_version belongs to the application when it shares the file.
+ * Looks after the queue's tables in an SQLite file, which the application may share. This file:
  *
- * This file also lists the statements for use in an application's transaction, which include the
- * schema, and removes harmful planner statistics.
+ * 1. creates and migrates the tables on the library's own connection;
+ * 2. provides the SQL to create and use them on the application's connection;
+ * 3. deletes their planner statistics, which would make queries slow.
+ *
+ * The view jobqueue_schema_version stores two numbers. For example, version = 9 and
+ * compatible_version = 8 mean that a library written for schema 10 must migrate the file, one for
+ * 8 or 9 can use it, and one for 7 must refuse it. PRAGMA user_version is left to the application.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -149,9 +153,9 @@ static size_t statement_length(const char *sql)
 
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
-/* The statements that the library runs on the application's own connection, to push jobs in its
- * transaction. That transaction blocks our own connection, so missing tables must be created in it
- * too. */
+/* The statements that push jobs in the application's transaction, on its connection
+ * (driver/interface/tx_dialect.h describes each). They include the schema: while that transaction
+ * has the write lock, the library's own connection could not create missing tables. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .key_get_latest = SQL_TX_KEY_GET,

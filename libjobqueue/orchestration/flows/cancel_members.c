@@ -3,8 +3,9 @@
  * Cancels the jobs ("members") of a flow (a chain, batch or graph) that has been stopped: removes
  * the waiting ones, and asks the running ones to stop. None can start meanwhile (start_check.h).
  *
- * A flow can be too large to cancel at once, and it keeps no list of its jobs. However, a member's
- * id can be computed from the flow's id, the member's index and its queue. Therefore:
+ * One queue, the flow's "home", stores its state, but the members may be in several queues. There
+ * is no list of them. Instead, a member's id is computed from the flow's id, the member's index and
+ * its queue. A flow can also be too large to cancel at once. Therefore:
  *
  * 1. jobq__cancel_members_start sends a `cancellation` to each queue that the flow uses.
  * 2. That queue saves it in a timer, a stored task that any of its workers runs when it is due.
@@ -12,8 +13,18 @@
  *    another and cancels the job if the queue has it. When its time is up, it saves its position in
  *    a new timer.
  *
- * Both functions get an `updater`: the transaction and the time budget with which a worker updates
- * the flows of one queue.
+ * Members run roughly in order, so the search begins with those that are about to run, and wraps
+ * around. Suppose that a batch was created with 4 members, 2 were added while it ran, and 3 have
+ * finished. Added members are numbered from A = JOBQ__FIRST_ADDED_INDEX:
+ *
+ *     position   3   4   5     6   7   8   (end = 9)
+ *     index      3   A   A+1   0   1   2
+ *
+ * The "child jobs" that a parent job starts and waits for are a flow too, whose home is the
+ * parent's queue. Retrying the parent resumes that flow, even during its cancellation.
+ *
+ * An `updater` has the transaction (`txn`) and the time budget with which a worker updates the
+ * flows of one queue.
  */
 #include "orchestration/flows/cancel_members.h"
 
@@ -28,13 +39,11 @@ enum { LOCKED_RETRY_MS = 1000 };
 /* The progress of cancelling one flow's members in one queue. */
 typedef struct {
     jobq_slice flow; /* its id */
-    /* A handler can start "child jobs" and wait for them, and they form a flow too. For such a
-     * flow, this is the queue of the parent job. For any other, its pointer is NULL. */
+    /* The home of a flow of child jobs. For any other flow, its pointer is NULL. */
     jobq_slice parent_queue;
     int64_t created; /* how many members the flow was created with */
     int64_t added;   /* how many were added while it ran */
-    /* The range that remains. It starts in the middle of the flow and wraps around: with 10 members
-     * of which 4 have ended, positions 4 to 13 stand for members 4 to 9 and 0 to 3. */
+    /* The positions that remain, excluding `end`. */
     int64_t position, end;
     int64_t is_hard;      /* 1 = also interrupt running jobs */
     int64_t keep_dead_ms; /* how long a cancelled job is retained */
@@ -71,11 +80,9 @@ static bool decode_cancellation(jobq_slice timer_payload, cancellation *progress
            progress->end - progress->position <= progress->created + progress->added;
 }
 
-/* Step 1. `summary` is the flow's state, which the updater's queue stores. */
+/* Step 1, in the home queue. `summary` is the flow's state. */
 void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary)
 {
-    /* Members run roughly in order. Starting after the finished ones thus cancels first those that
-     * are about to run. */
     const int64_t finished = jobq__max(summary->done + summary->failed + summary->skipped, 0);
     const cancellation progress = {.flow = summary->id,
                                    .parent_queue = summary->parent.p ? updater->txn->queue
@@ -103,7 +110,6 @@ static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, encode_cancellation(txn, progress)});
 }
 
-/* Returns the index of the member at progress->position. Added members have their own range. */
 static int64_t current_index(const cancellation *progress)
 {
     const int64_t wrapped = progress->position % (progress->created + progress->added);
@@ -143,7 +149,7 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
         jobq__txn_fail(txn, rc); /* does nothing unless rc is an error */
 }
 
-/* Returns false if the queue of `txn` does not store the flow's state. */
+/* Only the flow's home knows the answer. In any other queue, this returns false. */
 static bool has_resumed_or_ended(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
@@ -155,9 +161,8 @@ static bool has_resumed_or_ended(jobq__txn *txn, jobq_slice flow)
 
 /* Whether the cancellation can end early, because the flow is running again or has no members left.
  *
- * Only one queue stores the flow's state. The other queues find none, and simply try all ids. That
- * is unsafe for child jobs: if their parent is retried meanwhile, the flow resumes, and its jobs
- * must no longer be cancelled. Their flow's state is therefore read from the parent's queue. */
+ * A queue other than the home normally just tries all ids. For child jobs it must ask the home, or
+ * it could cancel the jobs that a retried parent has started again. */
 static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
 {
     jobq__txn parent_txn;

@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies the requests that clients send to a flow (a chain, batch or graph of jobs, its
- * "members"):
+ * Applies clients' requests to a flow: a chain, batch or graph of jobs, its "members". A request
+ * arrives as a jobq__flow_event in the queue that stores the flow's state.
  *
- *     CHUNK, SEAL   the producer has stored more members, or the last ones
- *     ABANDON       the producer has given up before storing them all
- *     ADD           a running member adds a job to its flow
- *     CANCEL        cancel the flow
- *     WITHDRAW      cancel these child jobs, because their parent no longer waits for them
+ * The producer stores a large flow in chunks, and members run while it does so. The flow cannot
+ * finish until the last chunk has "sealed" it. For example, a batch's counters change like this:
  *
- * A cancelled or abandoned flow is "stopped", and starts no more members.
+ *     request                                      created   added   started
+ *     CHUNK   the producer has stored 100 members      100       0       100
+ *     ADD     a running member adds a job              100       1       101
+ *     SEAL    the producer has stored the last 50      150       1       151
+ *
+ * The other requests "stop" the flow, so that it starts no more members:
+ *
+ *     ABANDON    the producer has given up before the last chunk
+ *     CANCEL     the application or an operator cancels the flow
+ *     WITHDRAW   a job (the "parent") started the flow to wait for it, and no longer waits
  *
  * `flow->summary` has the flow's state and counters. `updater` is the state of the current
  * transaction, and collects follow-up tasks (updater.h). Functions return no errors, because the
@@ -17,9 +23,8 @@
  */
 #include "orchestration/flows/requests.h"
 
-/* Counts the members that the producer has just stored. It stores a large flow in several chunks.
- * The last one "seals" the flow, which can finish only after that. The first one sets a timer that
- * abandons the flow if the chunks stop coming. */
+/* Counts the members of a chunk. The first of several chunks sets a timer that abandons the flow if
+ * the others stop coming. */
 static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
@@ -43,7 +48,9 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Pushes a job that a running member has added to its flow. */
+/* Gives an added job its id, and sends it to its queue as a PUSH event, because this transaction
+ * can change only one queue. Added members have their own range of indexes, as the producer may
+ * still be numbering its members. */
 static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                        const jobq__flow_event *event)
 {
@@ -82,8 +89,8 @@ static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, in
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Retrying the parent increments the generation. A withdrawal that was sent before the retry and
- * arrives after it must not cancel the retried children. */
+/* Retrying the parent resumes the flow and increments its `generation`. A withdrawal that was sent
+ * before the retry and arrives after it must not stop the flow again. */
 static void withdraw_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t generation,
                           int64_t is_hard)
 {

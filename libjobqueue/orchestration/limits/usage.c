@@ -3,14 +3,19 @@
  * Counts how much of its concurrency limit and rate limit a group, job name, tag or queue is using.
  *
  * The coordinator is the code that applies limits. It "admits" a waiting job, that is, makes it
- * ready, if both limits have room:
+ * ready, if it can have one of rule.concurrency "slots" and one of rule.rate "permits". The store
+ * keeps JOBQ_ADMISSION_* flags with each job, and their changes move it between four counters:
  *
- * - Concurrency: a job occupies a "slot" from its admission until its attempt ends, and counts in
- *   `admitted`. In a group that must run in order, a failed job keeps its slot until its retry, and
- *   counts in `retrying`.
- * - Rate: an admitted job takes one of rule.rate "permits", and counts in `unstarted`. Once the job
- *   starts, it counts in `started` for one period (rule.per_ms), and then the permit returns.
+ *   the job        its flags                its slot is in   its permit is in
+ *   waits          none                     -                -
+ *   is admitted    ADMITTED, RATE_LIMITED   `admitted`       `unstarted`
+ *   starts         those and STARTED        `admitted`       `started`
+ *   ends           none                     -                `started`
+ *   or will retry  ORDERED                  `retrying`       `started`
  *
+ * The last row applies only to a group that runs in order, where a failed job keeps its slot.
+ *
+ * A permit returns one period (rule.per_ms) after the start, whether or not the job has ended.
  * `start_log` is the sliding window log behind `started`: pairs of time and count, oldest first.
  * At 5 jobs a minute, with the log (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
  * If jobs are waiting, a timer runs the coordinator at that time.
@@ -157,8 +162,8 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-/* Adds `count`, which may be negative, to the counters for jobs with these flags. The store keeps
- * the flags with each job, to record whether it has a slot or a permit. */
+/* Adds `count`, which may be negative, to the counters for these flags in the table at the top.
+ * `started` is left out, because only the passing of time lowers it. */
 static void add_to_counts(jobq__usage *usage, uint8_t flags, int64_t count)
 {
     if (flags & JOBQ_ADMISSION_ADMITTED)

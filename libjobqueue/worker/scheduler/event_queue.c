@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queues events and delivers them to listeners in the child processes, through the ring buffers
- * that also carry jobs.
+ * Carries events such as job.crashed to the application's listeners.
  *
- * Events such as job.crashed arise in the dispatcher process, which runs no application code. Each
- * one therefore waits here until one child can run its listeners.
+ * These events arise in the dispatcher, the process that fetches jobs, whose state is `scheduler`.
+ * It runs no application code, so one of the child processes that run jobs must call the listeners.
+ * For example, when child 1 crashes during a job:
+ *
+ * 1. jobq__event_queue_add_for_job encodes job.crashed, and appends it to scheduler->events.
+ * 2. jobq__event_queue_deliver chooses a child that will read it soon. Child 2 is busy with a long
+ *    job, so it takes the idle child 3. Without such a child, the event stays queued.
+ * 3. The event is copied to the ring buffer in shared memory that also carries child 3's jobs
+ *    (slot->jobs). The dispatcher writes at the ring's `head`, and the child reads at its `tail`.
  */
 #include "worker/scheduler/event_queue.h"
 
@@ -15,7 +21,7 @@
 #include "worker/scheduler/job_table.h"
 
 enum { EVENTS_MAX = 256 };
-/* A child whose job has been running for this long receives no events. */
+/* A child that has been fully busy for this long (saturated_for_ms) will not read an event soon. */
 enum { LONG_JOB_MS = 100 };
 
 /* Bit i of listened_events stands for the event jobq_event_list(i). */
@@ -184,8 +190,8 @@ static bool any_awaits_exit(const jobq__inflight_list *list)
     return false;
 }
 
-/* Whether an event is queued or may soon be. A job with awaits_exit has finished, but its outcome
- * is stored, and its events are queued, only after its child has exited. */
+/* Whether an event is queued or may soon be. The latter applies while a child is exiting because of
+ * a job (awaits_exit), since that job's events are queued only after the exit. */
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
 {
     if (!scheduler->children || !scheduler->worker->listened_events)
@@ -213,8 +219,7 @@ void jobq__event_queue_drop(jobq__scheduler *scheduler)
     jobq__free(pending);
 }
 
-/* Copies an event into the child's ring, which is in its `slot` of shared memory. Returns false if
- * the ring is full. */
+/* Copies an event into the child's ring. Returns false if the ring is full. */
 static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, const jobq__buf *bytes)
 {
     void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);

@@ -7,6 +7,15 @@
 --   chains. Its input is the "journal", a table of job events. A worker that is already running it
 --   holds a lock until claimed_until.
 --
+-- reserve.c wants only jobs, and uses the first query. watch.c wants all work. It repeats
+-- work_page_get, and switches to listed_work_get if there are too many pages. Both return rows like
+-- these, and may repeat a queue:
+--
+--   queue   due_in_ms  locked_for_ms
+--   mail            0              0  a job can be reserved now
+--   video           0            800  there are events, but a worker has the lock for 800 ms more
+--   report        300      0 or less  the coordinator's timer is due in 300 ms
+--
 -- {x} inserts a constant or a fragment of this file, listed_queues.sql or common.sql.
 -- {listed_queues} turns the parameter :queue_list into the table `listed`, with each queue's
 -- position (number) and name (hex_name).
@@ -28,7 +37,8 @@ WHERE {listed_has_jobs({STATE_READY})}
     OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
 ORDER BY listed.number;
 
--- The index that a row of work_page_get comes from. SOURCE_UNPAGED rows play no part in paging.
+-- The fourth column, `source`, names the index that a row comes from. An index that has returned
+-- WORK_PAGE_ROWS rows needs another page. SOURCE_UNPAGED rows are returned all at once.
 -- constant: SOURCE_READY = 0
 -- constant: SOURCE_RESCUED = 1
 -- constant: SOURCE_JOURNAL = 2
@@ -39,8 +49,6 @@ ORDER BY listed.number;
 -- Finds the queues that have work without a lookup for each idle queue, by reading the next few
 -- entries of three indexes. If "a" has 2 ready jobs and "m" has 1,000, the first page has 2 rows
 -- for "a" and 30 for "m". The next page, after "m", skips the other 970.
---
--- locked_for_ms is positive only if another worker is running the coordinator.
 -- params: after_queue, lookahead_ms
 (SELECT queue, 0 AS due_in_ms, 0 AS locked_for_ms, {SOURCE_READY} AS source
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)

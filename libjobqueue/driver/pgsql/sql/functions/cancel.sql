@@ -1,21 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs by id.
+-- Cancels jobs by id. The driver calls cancel(), and the other two functions are its helpers.
 --
--- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
--- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired).
+-- A job has a row in `job`, whose primary key is `seq`. Until it ends, it is either reserved by a
+-- worker or waiting. A waiting job also has an "entry", a row in the table of its state: ready,
+-- delayed, blocked or rescued. For example, cancelling A, B and C does this:
+--
+--   job  state     effect                                                      result
+--   A    delayed   its entry is deleted, and it becomes dead                   0
+--   B    reserved  job.cancel gets a request, as only its worker can stop it   EEXISTS
+--   C    done      none                                                        ENOTFOUND
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- A waiting job ends at once, and becomes dead. A reserved job can only be stopped by its worker,
--- so it gets a request in the column job.cancel.
---
--- Returns one code per id:
--- - 0: the job was waiting, and has ended.
--- - EEXISTS: the job is reserved. This is not a failure.
--- - ENOTFOUND: there is no such live job, or it was skipped.
+-- Returns one result per id. EEXISTS is not a failure. Unknown and skipped jobs give ENOTFOUND.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[],
     -- For reserved jobs: 0 to do nothing, 1 to ask the handler to stop, or 2 to interrupt it.
@@ -34,7 +33,7 @@ CREATE OR REPLACE FUNCTION @.cancel(
     only_reserved boolean,
     -- Remove an earlier request instead of making one.
     withdraws boolean,
-    -- Skip the jobs that have saved values, such as the results of finished steps.
+    -- Skip the jobs that have saved the results of steps, which the caller may have to undo.
     skip_with_attachments boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -111,8 +110,8 @@ BEGIN
     FROM unnest(seqs) AS given(seq);
 END $$;
 
--- Deletes the jobs in `waiting`, or makes them dead. `seqs` has one element for each id that was
--- given to cancel(), because keeps_ms and the hooks refer to those positions.
+-- Deletes the jobs in `waiting`, or makes them dead. In the example, `waiting` is [A] and `seqs` is
+-- [A, B, NULL]. The latter is needed because keeps_ms and the hooks refer to its positions.
 CREATE OR REPLACE FUNCTION @.cancel_waiting(
     seqs bigint[], waiting bigint[], deletes boolean, keeps_ms bigint[], dead_reason bigint,
     history_entry bytea, hook_numbers bigint[], hook_strings bytea[]
@@ -189,7 +188,7 @@ BEGIN
     INTO ids
     FROM updated;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
-    -- Dead jobs count against the queue's capacity, unless they were cancelled.
+    -- A dead job with any other reason still counts against the queue's maximum number of jobs.
     IF dead_reason = {REASON_CANCELLED} THEN
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
     END IF;

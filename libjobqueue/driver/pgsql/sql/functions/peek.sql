@@ -3,28 +3,32 @@
 -- Lets the coordinator, the code that applies concurrency and rate limits, look at waiting jobs
 -- without taking them, so that it can choose which to run next.
 --
--- A lane is the waiting line of those jobs of a group to which the same limits and pauses apply.
--- For example, if one job name is paused, a customer's jobs of that name move to a lane of their
--- own, so that they do not hold up the others. The column group_name holds the lane: the group's
--- name with an optional suffix.
+-- A job under a limit waits in the table `blocked` until the coordinator "admits" it, which moves
+-- it to `ready`. Both tables hold only its position. The rest is in `job`, under the key `seq`.
 --
--- A job waits in the table `blocked` until the coordinator admits it, which moves it to `ready` and
--- sets flags in job.admission. Both tables deliver the lowest sort key first. For example, a job
--- with the priority 7 (TOP_PRIORITY is 9, and RANKS is 20) has:
+-- Blocked jobs wait in lines called lanes, which the column group_name names. A lane normally holds
+-- one group of jobs, such as a customer's. It is sorted by `place`, and then by age:
 --
---   ready.rank       4   2 * (TOP_PRIORITY - priority), once it is admitted
---   blocked.place    5   its rank before it is admitted, which is 1 more and therefore odd
---   blocked.place  -15   that rank minus RANKS, if it must go first in its lane
+--   job  priority  blocked.place  ready.rank, once admitted
+--   A    0         -1             18
+--   B    7          5              4
+--   C    0         19             18
+--
+-- ready.rank is 2 * (9 - priority), where 9 is TOP_PRIORITY. A blocked job's rank is 1 more, and is
+-- normally its place. But A is a retry in a group that runs in order, and so "goes first": its
+-- place is its rank minus RANKS (20).
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Answers one of two questions:
 --
 -- 1. If lanes[1] is NULL: which admitted jobs are still ready, with a priority less than
---    below_priority? Returns up to limits[1], lowest priority first. The coordinator blocks such
---    jobs again while more urgent jobs keep the workers busy.
--- 2. Otherwise: which jobs are next in each lane? Returns the first limits[i] blocked jobs of each
---    lanes[i]. range_index says which lane a row belongs to, counting from 0.
+--    below_priority? Returns up to limits[1], lowest priority first. While more urgent jobs keep
+--    the workers busy, these use up their limits in vain, so the coordinator blocks them again.
+-- 2. Otherwise: which jobs are next in each lane? Returns the first limits[i] jobs of each
+--    lanes[i], with range_index = i - 1. For the lane above, a limit of 2 returns A and B.
+--
+-- jobq_peeked_job in driver/interface/admission.h describes the result's columns.
 --
 -- The function is STABLE so that all its statements read from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
@@ -39,7 +43,7 @@ DECLARE
     arrival_times bigint[];
     ignores_gaps boolean;
 BEGIN
-    -- Question 1: the admitted jobs of each priority, from the lowest.
+    -- Question 1. A ready job without a lane is under no limit, and is left out.
     IF lanes[1] IS NULL THEN
         RETURN QUERY
         SELECT
@@ -65,14 +69,14 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Question 2. Jobs that leave a lane leave deleted rows at its start. To stay fast,
-    -- scan_blocked() skips a recorded run of such rows, a "gap" (blocked_gaps.sql).
+    -- Question 2. First find out how much of each lane the scan may skip.
     --
-    -- Suppose that a gap ends at 10:05, and a job available since 10:02 has just been blocked.
-    -- Skipping the whole gap would miss that job. But whoever blocks a job also writes its lane and
-    -- time, an "arrival", to the table `journal`. So find the earliest unprocessed arrival of each
-    -- lane, and skip only up to that time. The two txid columns say where the unprocessed rows
-    -- start.
+    -- Admitted jobs leave deleted rows behind, which are slow to step over. A "gap" therefore
+    -- records, for example, that a lane has no job available before 10:05 (blocked_gaps.sql).
+    --
+    -- The gap is out of date if a job available since 10:02 has just been blocked. Such a job is
+    -- announced by an "arrival" in the queue's event log. The scan may thus skip only up to the
+    -- lane's earliest unprocessed arrival. The txid columns say where unprocessed events start.
     IF EXISTS (SELECT FROM @.blocked_gap AS gap WHERE gap.queue = queue_name) THEN
         SELECT
             array_agg(arrival.group_name) AS arrival_lanes,

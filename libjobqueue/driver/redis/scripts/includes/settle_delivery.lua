@@ -1,14 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- The current state of a reserved job whose outcome is being recorded. The job is a stream entry,
--- which cannot be changed. Facts that are newer than the entry's metadata are therefore in two
--- hashes, under the job's location ("priority:entry id"):
+-- Gives settle.lua the current state of a reserved job. A `settlement` is a worker's report about
+-- that job, such as "done", "retry" or just "started" (settle_complex.lua lists its fields).
 --
---   :delivery  its cancel request, its progress, and whether it has started
---   :rescued   its counters, if it was recovered from a worker whose lease expired
+-- The job is an entry of a Redis stream, and settlement.meta has the counters and flags that are
+-- encoded in that entry. Redis cannot change an entry, so newer facts are in two hashes of the
+-- queue, under the job's "location". For the entry 1700-0 in the stream of priority 5:
 --
--- A `settlement` is a worker's report about one job, with the job's stream entry. `context` has the
--- queue, and flags that say whether the two hashes, which are usually empty, are worth reading.
+--   hash       field      value
+--   :delivery  5:1700-0   its cancel request
+--   :delivery  p5:1700-0  its progress
+--   :delivery  s5:1700-0  1, once its start has been reported
+--   :rescued   5:1700-0   its counters, if it was recovered from a dead worker
+--
+-- These functions combine the entry with the hashes. The hashes are usually empty, so the caller
+-- checks once whether they exist, and passes the answers as flags in `context`.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -21,7 +27,8 @@ local function settlement_location(settlement)
     return settlement.priority .. ':' .. settlement.entry_id
 end
 
--- Returns the job's "admission" flags, which say how it counts against a limit; 0 = not at all.
+-- Returns the job's JOBQ_ADMISSION_* flags, which say that a concurrency or rate limit has let it
+-- run, and whether it has started. They are 0 for a job under no limit.
 local function settlement_admission(context, settlement)
     local encoded_meta = settlement.meta
     if context.may_have_delivery_data then -- add whether the job has started
@@ -73,7 +80,8 @@ local function take_delivery_state(context, settlement)
     return meta
 end
 
--- Reports in the queue's event log, only once, that a job that counts against a limit has started.
+-- Applies the report "started". Rate limits count starts, and learn of them from the journal, the
+-- queue's event log. The field in :delivery keeps a repeated report from counting twice.
 local function settle_as_started(context, settlement)
     local queue = context.queue
     local admission = settlement_admission(context, settlement)

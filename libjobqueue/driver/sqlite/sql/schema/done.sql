@@ -4,6 +4,17 @@
 -- procedures, so the handler inserts a row into the view jobqueue_done, whose trigger does the
 -- work.
 --
+-- A running job has a row in jobqueue_job, and one in jobqueue_reserved that assigns it to a
+-- worker. Its error, result, history and attachments have their own tables. All use the key `seq`.
+-- The trigger deletes the reservation, and two arguments decide what remains of the job:
+--
+--   keep_ms  tombstone
+--   0        any        nothing (step 4b)
+--   60000    0          the whole job, in the state DONE, for one minute (step 4a)
+--   60000    1          the same, without its payload and attachments
+--
+-- Reserving a job does not update its delivery counters, so step 4a counts the final delivery.
+--
 -- Names in braces are replaced at build time (../queries/common.sql). LIVE is the state of an
 -- unfinished job.
 
@@ -23,7 +34,7 @@ SELECT
     0 AS tombstone
 FROM jobqueue_reserved WHERE 0;
 
--- A trigger has no IF, so the statements of both 4a and 4b run, and their conditions choose.
+-- A trigger has no IF, so every statement runs, and its WHERE clause decides whether it applies.
 CREATE TRIGGER jobqueue_done_insert INSTEAD OF INSERT ON jobqueue_done
 BEGIN
     -- Step 1. End the reservation, or fail if the worker has lost it.
