@@ -1,17 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a job: ends its attempt with an outcome such as done or failed. When a handler returns or
- * throws, the worker or language binding makes two calls:
+ * Settles a job: ends its attempt with an outcome such as done or failed.
  *
- *  1. jobq_job_resolve_outcome corrects the outcome if the handler has caught the exception that
- *     was meant to end it, such as a timeout. This call is skipped if the handler has chosen the
+ * What the handler reports is not always the real outcome. The language bindings end a handler by
+ * throwing an exception into it, which the handler can catch. The first matching row of this
+ * table therefore decides:
+ *
+ *     during the run                            the handler then     outcome
+ *     the library failed the job (must_fail)    does anything        that failure
+ *     a step suspended the job                  does anything        SUSPENDED
+ *     the timeout or a stop request arrived     returns or throws    TIMED_OUT or STOPPED
+ *     otherwise                                                      as reported
+ *
+ * A step is a part of a handler whose result is stored. One that waits, such as a sleep for a day,
+ * suspends the job: this run of the handler ends, and a later one continues.
+ *
+ * The worker or binding makes two calls:
+ *
+ *  1. jobq_job_resolve_outcome applies the third row. It is skipped if the handler has chosen an
  *     outcome explicitly, for example with release().
- *  2. jobq_job_settle makes the corrections that apply even to such a choice. It then passes the
- *     outcome through job->ops to the job's owner (usually a worker), which stores it.
- *
- * The outcome can also be decided before the handler ends. For example, a step (a part of a handler
- * whose result is stored) that sleeps for a day suspends the job: this run of the handler ends, and
- * a later one continues.
+ *  2. jobq_job_settle applies the first two. It then passes the outcome through job->ops to the
+ *     job's owner, usually a worker, which stores it.
  */
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/binding.h>
@@ -50,9 +59,7 @@ static void set_timeout_error(jobq_job *job)
     jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
 }
 
-/* Returns the real outcome of a handler that has ended with `outcome`. A handler that was
- * suspended, timed out or stopped has not finished its work, even if it caught the exception and
- * returned. */
+/* An interrupted handler has not finished its work, even if it has returned normally. */
 jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
     const int interruption = jobq__job_peek_interrupt(job);
@@ -124,9 +131,7 @@ static int64_t remaining_suspension_ms(const jobq_job *job)
     return job->suspended_for_ms > elapsed_ms ? job->suspended_for_ms - elapsed_ms : 0;
 }
 
-/* Replaces the outcome, delay and error that the handler reports where the library knows better. A
- * forced failure comes first. Next, a job that a step has suspended stays suspended, even if the
- * handler then calls release() or fail(). */
+/* Corrects the outcome, delay and error, even if the handler has called release() or fail(). */
 static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
@@ -226,8 +231,8 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, DEFAULT_DELAY);
 }
 
-/* Makes the job fail with this outcome and error, whatever the handler does or reports
- * afterwards. */
+/* Makes the job fail with this outcome and error, whatever the handler does afterwards. For
+ * example, a job whose steps have been rolled back must not end as done. */
 void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
                              jobq__job_error error)
 {

@@ -2,9 +2,18 @@
  *
  * Decides whether a fetched job may start, and builds the store write that ends its reservation.
  *
- * The outcome says how the attempt ended, for example "timed out". From the outcome, the retry
- * policy derives the disposition, for example "retry in 10 s" or "dead" (failed permanently). The
- * settlement is the write that applies the disposition and stores the result, error and history.
+ * That write, the settlement, has two inputs. The outcome says how the attempt ended. The
+ * disposition says what becomes of the job, as the retry policy has decided. The settlement may
+ * also add an entry to the job's history of attempts, and replace its last error. For example:
+ *
+ *     outcome                       disposition                history entry   last error
+ *     timed out                     retry in 10 s              yes             replaced
+ *     failed on the last try        dead (failed for good)     yes             replaced
+ *     suspended: a step sleeps      continue in a day          no              kept
+ *     suspended: a step has failed  continue after a backoff   no              replaced
+ *
+ * A step is a part of a handler that has a stored result and its own retries (jobqueue/steps.h). A
+ * job can be suspended very often, so suspensions are left out of the history.
  */
 #include "core/job/settlement.h"
 
@@ -17,9 +26,9 @@
 
 /* ---- before the attempt ---------------------------------------------------------------------- */
 
-/* Returns true if the job may start. Otherwise *out says how its delivery ends. A cancelled or
- * undecodable job gets only an outcome, from which the caller derives the disposition as usual. For
- * a job that is expired or out of tries, the disposition is known, and out->decided is set. */
+/* Returns true if the job may start. Otherwise *out says how it ends. A cancelled or undecodable
+ * job gets only an outcome, from which the caller derives the disposition as usual. For a job that
+ * is expired or out of tries, the disposition is known, and out->decided is set. */
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
@@ -76,7 +85,6 @@ static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, in
     return jobq__failure_hook_build(arena, &dead);
 }
 
-/* Encodes this attempt's entry for the job's history, its stored list of attempts. */
 static void encode_history(const jobq__ended_delivery *ended, jobq_outcome outcome,
                            const jobq_settlement *settlement, const jobq__job_error *error,
                            jobq__buf *out)
@@ -116,11 +124,8 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }
 
-/* Whether the job is waiting to retry a failed step. A step is a part of a handler that has a
- * stored result and its own retries (jobqueue/steps.h).
- *
- * `awaits` is set whenever a job leaves its worker to wait at a step, for example also for its
- * child jobs. Only the wait after a failed step has both a delay and an error. */
+/* Whether the job is suspended to retry a failed step. Every suspension sets `awaits`, but only
+ * this kind has both a delay and an error. */
 static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
 {
     return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
@@ -185,9 +190,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
 
-    /* If the attempt adds an entry to the history, its error becomes the job's last error. Some
-     * add none, such as a wait at a step or for a missing handler, which can repeat often. Those
-     * replace the last error only if the job or a step has really failed. */
+    /* Without a history entry, the last error changes only if the job or a step has failed. */
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);

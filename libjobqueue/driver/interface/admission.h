@@ -6,9 +6,17 @@
  * state "blocked" until it is "admitted", that is, made ready. The driver knows no limits: the
  * library's coordinator decides (doc/internals/coordination.md).
  *
- * 1. The driver reports newly blocked jobs as an "arrival" in the queue's event log (journal.h).
- * 2. The coordinator may look at those jobs (jobq_peek).
- * 3. With kv_commit (kv.h), it admits some (jobq_admission) or reorders them (jobq_move).
+ * For example, the group "tenant-1" has a concurrency limit of 2:
+ *
+ * 1. A, B and C are pushed. The driver stores them as blocked, and writes an "arrival" of 3 jobs to
+ *    the queue's event log, the journal (journal.h).
+ * 2. The coordinator reads that, and passes a jobq_admission for 2 jobs to kv_commit (kv.h). The
+ *    driver makes A and B ready, and gives them the flag ADMITTED.
+ * 3. A ends. The driver clears its flags, and reports that change in the journal.
+ * 4. The coordinator thus learns that there is room, and admits C.
+ *
+ * Counting is not enough if a rule covers only some of a group's jobs, such as those of one name.
+ * The coordinator then looks at the blocked jobs (jobq_peek), and sets some aside (jobq_move).
  *
  * A slice is "absent" if its pointer is NULL.
  */
@@ -17,7 +25,8 @@
 
 #include "driver/interface/record.h"
 
-/* The flags that are stored with each job. */
+/* The flags that are stored with each job. An admission sets them, a retry clears all except
+ * ORDERED, and the job's end clears all. */
 enum {
     JOBQ_ADMISSION_NONE = 0,     /* the job counts against no limit */
     JOBQ_ADMISSION_ADMITTED = 1, /* the job may be ready or reserved */
@@ -26,9 +35,9 @@ enum {
      * store this flag. */
     JOBQ_ADMISSION_RATE_LIMITED = 4,
     JOBQ_ADMISSION_STARTED = 8, /* the worker has reported that start (JOBQ_OP_STARTED) */
-    /* Marks a blocked job whose removal the coordinator must learn of, such as a paused job at the
-     * front of a group that runs in order. Drivers need no code for this flag, because they write a
-     * journal entry whenever they remove or replace a job that has any flag. */
+    /* For a blocked job that holds up the jobs behind it, so that the coordinator learns if it is
+     * deleted. This needs no code in drivers: they report the removal or replacement of any job
+     * that has a flag. */
     JOBQ_ADMISSION_WATCHED = 16
 };
 
@@ -46,13 +55,16 @@ enum {
     JOBQ_LANE_MAX = 248   /* bytes in the name of a lane */
 };
 
-/* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
- * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. The admitted jobs themselves are
- * not reported in the journal. */
+/* Makes the first `count` blocked jobs of a lane ready, without reporting them in the journal.
+ *
+ * There may be fewer, because deleting a blocked job is usually not reported. If `count` is 5
+ * and 3 jobs are left, the driver admits those and writes a JOBQ_JOURNAL_SHORTFALL entry for 2. It
+ * copies `mark` to the entry, which tells the coordinator that none of the first `mark` jobs to
+ * arrive is still blocked. */
 typedef struct {
     jobq_slice group;
     int64_t count; /* at least 1 */
-    int64_t mark;  /* the group's total arrivals so far; only copied to the shortfall entry */
+    int64_t mark;  /* how many jobs have arrived so far */
     uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
 } jobq_admission;
 

@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which entries a change to a job adds to the journal, the table of events from which
- * workers apply limits and advance batches and chains. Only two kinds of job need any:
+ * Decides which entries a change to a job adds to the journal. The journal is a table of events for
+ * the coordinator, the code that applies limits and advances batches and chains.
  *
- * - A job with a group, such as a tenant, is "blocked" until the group's limits admit it. An
- *   "arrival" entry reports that it has become blocked. Once admitted, it has admission flags that
- *   say how it counts against the limits, and a "change" entry reports each change of them.
- * - A "journaled" job, such as a member of a batch, gets a change entry for events such as its end.
+ * Limits count jobs by group, such as a tenant. A job with a group is blocked until the coordinator
+ * admits it. Its `admission` flags then say how it counts against the limits. For example:
+ *
+ *     the job               entry                    the coordinator learns
+ *     becomes due           ARRIVAL                  one more job of the tenant is blocked
+ *     is admitted           none
+ *     fails, to be retried  CHANGE, ADMITTED to 0    another job of the tenant may run
+ *     is due for its retry  ARRIVAL                  it must be admitted again
+ *
+ * A member of a batch or chain has the flag `journaled`. Its events, such as its end, are CHANGE
+ * entries too. A job that has neither this flag nor a group adds no entries.
  *
  * `seq` is a job's primary key.
  */

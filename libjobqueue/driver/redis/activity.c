@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes, reads and trims the activity log, in which workers record what they have done, such as
- * metrics. Each operation is one script call; scripts/includes/activity.lua describes the keys.
+ * Writes, reads and trims the activity log, the statistics over time that the dashboard shows. Each
+ * operation is one script call; scripts/includes/activity.lua describes the keys.
  *
- * An entry is identified by its kind, queue, time and label. Its values (sums, peak and data) are
- * opaque to the driver. Each entry has a weight of at least 1, and the amount to read or keep is
- * given as a total weight. If every entry weighs 1, range->weight = 100 selects 100 entries.
+ * For example, this entry covers ten minutes of SendMail jobs:
+ *
+ *     identity  kind "per job name", queue "mail", time 10:20, label "SendMail"
+ *     values    sums: 98 done, 2 failed, ...; peak: the longest run took 4 s; data: none
+ *
+ * Adding an entry that exists adds the sums, keeps the greater peak and replaces the data.
+ *
+ * An entry's weight is its approximate size: 1, or more if it has much data. A range with a weight
+ * of 100 thus selects 100 small entries, or fewer large ones.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"

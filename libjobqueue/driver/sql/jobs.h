@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between jobs and table rows, for all SQL drivers. Each function lists the columns that
- * the driver's query must have, in order. A column is named after the field of jobq_record
- * (driver/interface/) that it fills. rows.h describes how a driver passes its result.
+ * Converts between jobs and table rows, for all SQL drivers. A driver runs its own query and passes
+ * the result (rows.h) to a function below. That function reads the columns by position, so its
+ * comment lists them in the order in which the query must select them.
+ *
+ * Most columns are simply copied to the matching field of jobq_record, and are documented there
+ * (driver/interface/record.h). These three have other names there:
+ *
+ * - `seq` is the job's primary key, which increases with each push.
+ * - `rank` is its priority as a sort key: 0 or 1 for priority 9, 18 or 19 for priority 0.
+ * - `lane` names the list in which it waits for a concurrency or rate limit. This is the job's
+ *   group, such as "tenant-1", sometimes with a suffix. It is stored in jobq_record.group.
  */
 #ifndef JOBQ_DRIVER_SQL_JOBS_H
 #define JOBQ_DRIVER_SQL_JOBS_H
@@ -11,13 +19,8 @@
 
 /* Reads a job's counters from the current row, starting at `first_column`. Columns:
  *
- *     deliveries, failures, crashes, releases
- *     stalls                      deliveries whose lease expired before the job started
- *     snoozes                     postponements by workers that had no handler for the job
- *     snoozed_since, snoozed_for  how long it has waited for a handler
- *     fence                       a fencing token: like deliveries, but never reset
- *     enqueued_at, deadline_base  relative deadlines count from the latter
- *     suspensions                 runs that ended to wait, for example for child jobs */
+ *     deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for,
+ *     fence, enqueued_at, deadline_base, suspensions */
 enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
@@ -25,30 +28,24 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  *
  *     queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key
  *     the columns of jobq__sql_read_counters
- *     died_at, reason    when and why the job became dead
- *     rescued            it was taken back from a worker whose lease had expired
- *     reserved_by, reserved_until
- *     cancel             a pending request to cancel it
- *     header, body       its encoded options and its payload
- *     error, history, result, keep_until
- *     group, admission   whose limits it shares, such as a customer's, and how it counts in them
- *     journaled          its end must be logged, for example for its batch
- *     tracked, dedup_ms  the push options track and idempotent_for
- *     unique_role        whether it owns its unique key or waits for it
- *     goes_first         it waits for a limit, ahead of the rest of its group
- *     has_attachments    named values, such as intermediate results, are stored with it
- *     awaited            the name of such a value for which it waits
- *     seq                its primary key
- *     omitted_bytes      the size of a large body that the query has left out */
+ *     died_at, reason                                when and why it failed permanently
+ *     rescued, reserved_by, reserved_until, cancel   its delivery to a worker
+ *     header, body                                   its encoded options and its payload
+ *     error, history, result, keep_until             what its attempts have left, and until when
+ *     lane, admission                                how it counts against limits
+ *     journaled, tracked, dedup_ms                   what to report and keep when it ends
+ *     unique_role, goes_first                        its turn for its unique key, and in its lane
+ *     has_attachments, awaited                       its saved step results and signals
+ *     seq
+ *     omitted_bytes                                  the body's size, if the query left it out */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
-/* Listings are paged by this key, in ascending order. `rank` encodes the job's priority, and `seq`
- * is its primary key. Unused parts are 0. */
+/* Listings use keyset pagination: a page starts after the sort key of the previous page's last job.
+ * One type of key serves all states. For example, ready jobs are sorted by rank, then by the time
+ * when they became due, and then by seq. A part that a state does not use is 0. */
 typedef struct {
     int64_t rank, time, seq;
-    /* Only for jobs that wait for a limit: the name of the line in which they wait, such as a
-     * customer's. They are sorted by this first. */
-    jobq_slice lane;
+    jobq_slice lane; /* only for jobs that wait for a limit, which are sorted by this first */
 } jobq__sql_sort_key;
 
 /* Resets the output of a listing and decodes its cursor. The driver then selects up to

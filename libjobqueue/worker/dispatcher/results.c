@@ -2,11 +2,17 @@
  *
  * Reads the results of finished jobs. This runs in the dispatcher, the process that makes the store
  * calls for a pool of children. A child runs a job and writes a result message to a ring buffer in
- * its "slot" of shared memory (ipc/slot.h). For each message, the dispatcher:
+ * its "slot" of shared memory (ipc/slot.h). For example:
  *
- * 1. finds its own record of the job (an `inflight`) by the job's serial number, delivery_number;
- * 2. copies the outcome, error and return value to that record;
- * 3. calls jobq__jobs_end, which queues the outcome for the store.
+ * 1. The child writes "delivery 41 has failed", followed by the error. 41 is the serial number with
+ *    which the dispatcher handed it the job.
+ * 2. jobq__results_read finds the dispatcher's own record of delivery 41, an `inflight`. It copies
+ *    the outcome, and queues it for the store with jobq__jobs_end. The job is now "unsettled".
+ * 3. A later store call saves the outcome.
+ * 4. Once the child has no unsettled jobs, jobq__results_release frees its messages.
+ *
+ * The message must stay until step 4, because the `inflight` points into it. Also, if the
+ * dispatcher dies, its replacement reads the remaining messages again and loses no outcome.
  */
 #include "worker/dispatcher/results.h"
 
@@ -34,7 +40,7 @@ static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight
     const uint32_t i = inflight->delivery->slot;
 
     if (atomic_load(&scheduler->children[i].slot->large_result_owner) != message->delivery_number)
-        return; /* the value has already been stored, and the buffer released */
+        return; /* a previous dispatcher has stored the value, and released the buffer */
     if (message->result_n > shared->result_buffer_size)
         return;
     inflight->result_data = jobq__slice(jobq__slot_result_buffer(shared, i), message->result_n);
@@ -57,10 +63,9 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     /* A handler can ask for a "done statement", SQL that completes the job in the application's own
      * transaction. The job may then be gone from the store already. */
     inflight->has_done_statement = message->has_done_statement;
-    /* A step is a named part of a handler whose result is saved. */
     inflight->delivery->in_step = message->in_step;
     inflight->delivery->cause = message->cause;
-    /* A job that has saved a step gets all of its tries back. */
+    /* A job that has made progress, by saving the result of a step, gets all its tries back. */
     if (message->has_reset_counters)
         jobq__retry_reset_counters(&inflight->delivery->counters);
 
@@ -104,7 +109,7 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
-    jobq__results_count_unsettled(child, inflight); /* "unsettled" until the outcome is stored */
+    jobq__results_count_unsettled(child, inflight);
 
     /* The option `rest` makes a child pause after each job. */
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
@@ -168,8 +173,7 @@ void jobq__results_read(jobq__scheduler *scheduler)
         jobq__results_read_child(scheduler, &scheduler->children[i]);
 }
 
-/* Frees the ring space of each child whose results are all stored. Until then, the jobs point into
- * that space, and a new dispatcher could read the results again. */
+/* Frees the ring space of each child whose results are all stored. */
 void jobq__results_release(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {

@@ -3,9 +3,15 @@
  * Puts the dispatcher (the process that fetches jobs for a pool's children) to sleep between two
  * iterations of its loop, without missing a wakeup.
  *
- * To save system calls, the children write to its wakeup pipe only while dispatcher_sleeping is
- * set. The dispatcher therefore sets that flag, looks once more for changes in the shared memory
- * (the pool's control block and each child's slot), and only then sleeps.
+ * A child reports a result or a new state by writing to its "slot" of shared memory. To save system
+ * calls, it writes to the wakeup pipe only while dispatcher_sleeping is set. That allows a race:
+ *
+ * 1. The dispatcher reads child->slot, and notes what it has seen in the other fields of `child`.
+ * 2. The child writes a result. The flag is not set, so it sends no wakeup.
+ * 3. The dispatcher sets the flag and sleeps, with the result unread.
+ *
+ * After setting the flag, the dispatcher therefore compares each slot with its notes, and sleeps
+ * only if nothing has changed. It likewise compares the requests to stop and pause with `seen`.
  */
 #include "worker/dispatcher/wait.h"
 
@@ -22,14 +28,12 @@ static bool needs_death_handling(const jobq__child_state *child)
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* Whether the child's slot differs from what this iteration has copied into `child`. The child may
- * have started or begun to exit. Or an event listener of the application may have begun or ceased
- * to refuse new jobs (`vetoed`). */
+/* Whether the child has started or begun to exit since step 1, or `vetoed` has changed. That flag
+ * is set while an event listener of the application refuses new jobs. */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
-    /* A live child accepts jobs unless it has stopped reading them (`stuck`), waits to replace
-     * another child (`standby`), or is vetoed. */
+    /* Step 1 does not note is_live itself, but sets one of these flags for a live child. */
     const bool was_live = child->accepts_jobs || child->stuck || child->standby || child->vetoed;
 
     return is_live != was_live ||
@@ -62,6 +66,7 @@ static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *a
     const int64_t wait_ms =
         must_poll_for_deaths ? jobq__min(actions->wait_ms, DEATH_POLL_MS) : actions->wait_ms;
 
+    /* The master would otherwise take a long sleep for a hang, and kill this process. */
     jobq__scheduler_extend_watchdog(scheduler, wait_ms);
     if (actions->wait_store) /* also wake up when the store reports a job */
         jobq__scheduler_wait_store(scheduler, wait_ms, fd);

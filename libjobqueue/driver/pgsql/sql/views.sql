@@ -2,6 +2,16 @@
 --
 -- The public view jobqueue_jobs, which shows every job in readable form for users' own queries.
 --
+-- The column job.state only tells done and dead jobs from unfinished ones. For an unfinished job,
+-- the view derives the state from other tables, which refer to the job's primary key, `seq`:
+--
+--   reserved  It has a row in `reserved`, and that worker's lease has not expired.
+--   delayed   It has a row in `delayed`, and is either not yet due or a "successor", which waits
+--             for another job to release its unique key.
+--   blocked   It has a group, such as a customer, whose limits have yet to admit it.
+--   ready     Any other job. That includes a due job that is still in `delayed`, and the job of a
+--             dead worker that is still in `reserved`.
+--
 -- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
 -- and doc/reference/glossary.md the terms.
 
@@ -37,9 +47,7 @@ SELECT
         WHEN j.state = {DONE} THEN 'done'
         WHEN j.state = {DEAD} THEN 'dead'
         WHEN live_worker.key IS NOT NULL THEN 'reserved'
-        -- A successor waits for another job to release its unique key.
         WHEN delayed.is_successor OR delayed.due > clock.now_ms THEN 'delayed'
-        -- A job with a group, such as a customer, is blocked until the group's limits admit it.
         WHEN j.group_name IS NOT NULL
             AND (j.admission & {ADMISSION_ADMITTED}) = 0
             AND delayed.seq IS NULL
@@ -48,15 +56,14 @@ SELECT
     END AS state,
     live_worker.id AS reserved_by,
     to_timestamp(live_worker.lease_expires_at / 1000.0) AS reserved_until,
-    -- `rank` is the sort key. It has two values per priority, and is lowest for the top one.
+    -- The ranks 0 and 1 mean priority 9, the ranks 2 and 3 priority 8, and so on.
     {TOP_PRIORITY} - j.rank / 2 AS priority,
     j.version,
     -- MAX_COUNTER keeps a corrupt counter from overflowing, which would fail the whole query.
     least(coalesce(j.failures, 0), {MAX_COUNTER})
         + least(coalesce(j.crashes, 0), {MAX_COUNTER})
         + 1 AS attempt,
-    -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
-    -- current reservation, so 1 is added if there is one.
+    -- The stored `deliveries` and `fence` do not count the current reservation yet.
     CASE
         WHEN reservation.seq IS NOT NULL THEN @.increment(j.deliveries)
         ELSE least(coalesce(j.deliveries, 0), {MAX_COUNTER})
@@ -79,7 +86,8 @@ SELECT
         ELSE j.reason::text
     END AS reason,
     @.as_text(j.unique_key) AS unique_key,
-    -- The group as it was pushed. A job without one waits for limits in the internal group chr(1).
+    -- To apply limits, the library may add a suffix to a job's group, or give the group chr(1) to a
+    -- job that has none. Both are hidden.
     nullif(@.as_text({group_without_suffix}), chr(1)) AS group_name,
     @.as_json(j.body) AS payload
 FROM @.job j
@@ -89,6 +97,7 @@ LEFT JOIN @.reserved reservation
 LEFT JOIN @.worker live_worker
     ON live_worker.key = reservation.worker
     AND live_worker.lease_expires_at > clock.now_ms
+-- seq alone identifies the row. The other two conditions complete its primary key.
 LEFT JOIN @.delayed delayed
     ON delayed.is_successor = @.is_successor(j.predecessor)
     AND delayed.due = j.available_at

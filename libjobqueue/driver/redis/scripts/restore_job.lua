@@ -3,9 +3,17 @@
 -- Stores one job exactly as another store has returned it, in any state except reserved. restore.c
 -- calls this when a store is copied. Ids, unique keys and the capacity are not checked.
 --
--- A ready job becomes an entry of a Redis stream. Any other job becomes a record in the hash :jobs.
+-- Step 1 stores the job itself. The place depends on its state, here for a job of priority 3:
+--
+--   ready                the stream :p3; the hash :ids maps the job's id to its entry
+--   ready and admitted   likewise, but in the stream :p13, which workers read before :p3
+--   any other state      the hash :jobs, and an index such as :delayed, :blocked or :dead
+--
 -- A job is "blocked" while it waits for the concurrency or rate limits of its group, such as a
--- customer. Its attachments are values stored with it, such as saved step results and signals.
+-- customer, and "admitted" once it has passed them.
+--
+-- Step 2 stores what other keys hold about the job: its unique key, error, result, history and
+-- attachments, which are named values such as step results and signals.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]     state
@@ -59,12 +67,13 @@ local awaited = ARGV[14]
 
 local id, unique_key = id_and_key(job)
 local meta = decode_meta(source_meta)
-local admission = admission_of(source_meta) -- nonzero if it counts against a limit
+local admission = admission_of(source_meta) -- flags; nonzero for an admitted job
 
 -- Marks the ready job at `location` ("stream number:entry id") as rescued.
 --
--- The stream's consumer group, GROUP, has two consumers that are not workers. The pending entries
--- of RESCUED are rescued jobs, and the pending entries of REQUEUED are ordinary ready jobs.
+-- A stream entry cannot be changed, so it is marked by making it pending for the consumer RESCUED.
+-- That consumer is not a worker, but a list from which workers claim jobs. REQUEUED is such a list
+-- for ordinary ready jobs.
 --
 -- XREADGROUP makes the job's entry pending, but cannot skip the unread entries before it. If the
 -- stream has A, B and then this job, A and B therefore go to REQUEUED. There are few such entries,
@@ -89,12 +98,11 @@ end
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
 meta.sequence = next_sequence(queue)
--- The flags for a cancel request and for passed limits are carried over from the source.
+-- The cancel request and the admission are carried over from the source.
 local encoded_meta = with_admission(encode_meta(meta, cancel_of(source_meta)), admission)
 
 -- Step 1: store the job according to its state.
 if state == JOBQ_READY then
-    -- Each priority has a second stream, for the jobs that have already passed their limits.
     local stream_number = priority
     if admission > 0 then
         stream_number = priority + RDS_PRIORITIES

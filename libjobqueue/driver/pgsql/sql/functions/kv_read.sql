@@ -1,27 +1,33 @@
 -- SPDX-License-Identifier: MIT
 --
--- Begins a "round", one run of a queue's coordinator. The coordinator is the code that applies
--- concurrency and rate limits, fires schedules, and advances chains and batches. It needs two
--- inputs:
--- - Its own data, from the key-value table `kv`.
--- - New job events, from the table `journal`. An "arrival" is the event that jobs of a group, such
---   as a customer, have begun to wait for a limit.
+-- Reads the input of a queue's coordinator, the code that applies limits, fires schedules, and
+-- advances chains and batches. Any worker can run it, and one run is a "round". For example, if the
+-- group of jobs "acme" has a concurrency limit of 2:
 --
--- The worker then computes its changes outside any transaction, and stores them with kv_commit(). A
--- "claim" keeps other rounds out in the meantime. It is a random token in `state`, the queue's row
--- of the table `coordinator`. If the worker freezes, the claim expires, another round replaces the
--- token, and the first round can no longer commit.
+-- 1. kv_read() returns the coordinator's own data from the table `kv`: acme has 1 job running. It
+--    also returns new events from the table `journal`: 3 jobs of acme have begun to wait. An event
+--    of this kind is an "arrival".
+-- 2. The worker decides, outside any transaction, that one more job may run.
+-- 3. kv_commit() makes that job ready, updates `kv` and deletes the events.
+--
+-- A "claim" keeps other rounds out from step 1 to step 3. It is a random token in the queue's row
+-- of the table `coordinator` (`state` below). If the worker freezes, the claim expires, another
+-- round replaces the token, and the first round can no longer commit.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Begins a round by taking the claim with the token new_claim. If that is 0, it only reads.
 --
--- One result carries everything that was asked for, and `part` says what a row is:
--- - KV_SUMMARY: the first row. `numbers` is [is_busy, the time, when the next round is due, the
---   queue's flags]. If is_busy is 1, the claim was refused and no rows follow.
--- - KV_KEY: `data` is the value of keys[i], where i is in numbers[1].
--- - KV_RANGE: `name` and `data` are a key and its value from range i, likewise.
--- - KV_ARRIVAL, KV_ENTRY: an arrival or another event of the journal. `name` is its group.
+-- To save round trips, one result has several kinds of rows:
+--
+--   part        one row per        numbers                          name       data
+--   KV_SUMMARY  call               is_busy, now, next round, flags
+--   KV_KEY      keys[i], if found  i                                           its value
+--   KV_RANGE    key in range i     i                                the key    its value
+--   KV_ARRIVAL  arrival            its integer fields               its group
+--   KV_ENTRY    other event        its integer fields               its group  its data
+--
+-- The summary comes first. If is_busy is 1, the claim was refused and no rows follow.
 CREATE OR REPLACE FUNCTION @.kv_read(
     queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
     -- Range i asks for up to range_limits[i] keys, from its start to just before its end.
@@ -32,7 +38,6 @@ CREATE OR REPLACE FUNCTION @.kv_read(
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     state @.coordinator;
-    -- The claim was refused, because another round has it or has the advisory lock.
     is_busy boolean;
     first_key bytea;
 BEGIN
@@ -143,7 +148,8 @@ BEGIN
     END IF;
     -- A claim need not be durable, because losing it only makes the round's commit fail.
     SET LOCAL synchronous_commit = off;
-    -- Write new arrivals for the jobs that an earlier round skipped because they were locked.
+    -- An earlier round could not make some jobs ready, because their rows were locked, and took
+    -- them for deleted. New arrivals tell the coordinator that they are still waiting.
     IF state.recount_at <= @.now_ms() THEN
         PERFORM @.recount_blocked(queue_name, job_group)
         FROM unnest(state.recount_groups) AS job_group

@@ -1,10 +1,26 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The statements that a worker sends. Each only calls a stored function in ../functions/, which
--- describes its parameters in full.
+-- describes its parameters in full. For example, a worker sends:
 --
--- `@.` stands for the store's schema. common.sql explains the notation. A reservation is identified
--- by `seq`, the job's primary key, and `nonce`, a random number per fetch.
+--   exchange    reserves the jobs A and B
+--   renew       periodically extends the worker's lease, which covers all of its jobs
+--   exchange    stores the outcomes of A and B, and finds no more jobs
+--   poll        subscribes to the queues, so that a push wakes the worker with NOTIFY
+--   deregister  when the worker stops
+--
+-- If it dies instead, its lease expires. Another worker's `maintain` then "rescues" its jobs, which
+-- makes them ready again.
+--
+-- Several statements share these parameters:
+-- - seq and nonce identify a reservation: the job's primary key, and a random number per fetch.
+-- - listener_key identifies the connection's subscription.
+-- - Marks are the index positions at which the previous scans ended. Starting there skips deleted
+--   rows that vacuum has yet to remove. marks_at and marks_seq are for ready jobs, and due_mark is
+--   for delayed ones. A queue's epoch is a counter that changes when its marks become invalid. See
+--   ../../scan_start.c.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: exchange
 -- Stores the outcomes of finished jobs and reserves new jobs, in one round trip.
@@ -22,13 +38,12 @@ SELECT * FROM @.exchange(
     :settlement_numbers, :errors, :history_entries, :results, :groups, :headers, :bodies,
     -- Jobs to push, which run the `failed` callbacks of dead jobs.
     :hook_numbers, :hook_strings,
-    -- The queues to fetch from, and where to resume their scans (../../scan_start.c).
+    -- The queues to fetch from, and where to resume their scans.
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq,
-    -- How much to reserve. A rescued job is one that was taken back from a dead worker.
+    -- How much to reserve.
     :max_jobs, :max_rescued, :max_bytes, :nonce,
-    -- The time up to which delayed jobs have been made ready.
     :due_mark,
-    -- The subscription to notifications of new jobs, whether to end it, and those received.
+    -- Whether to end the subscription, and the notifications that have caused this call.
     :listener_key, :deregister, :wakeups,
     -- The started jobs, which count as crashed if the worker dies.
     :running_seqs, :running_nonces,
@@ -42,7 +57,8 @@ SELECT * FROM @.attachments(
     :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read, :no_wait);
 
 -- name: delete_stale_entries
--- Repairs queues that list a job twice, after a fetch has failed with a unique violation.
+-- Deletes extra rows from the tables of ready jobs. It is sent when a fetch has failed with a
+-- unique violation, because it found two rows for one job and reserved both.
 -- params: queues
 SELECT @.delete_stale_entries(:queues);
 
@@ -80,8 +96,8 @@ SELECT * FROM @.poll(
 SELECT @.register_watch(:queues, :listener_key, :ttl);
 
 -- name: find_work
--- Lists the queues that have work now or within :ahead milliseconds, so that such a worker need not
--- poll each one.
+-- Lists the queues that have work now or within :ahead milliseconds, so that a worker with many
+-- queues need not poll each one.
 -- params: ahead
 SELECT * FROM @.find_work(:ahead);
 
@@ -91,14 +107,15 @@ SELECT * FROM @.find_work(:ahead);
 SELECT @.has_ended(:id);
 
 -- name: maintain
--- Makes due jobs ready, takes back (rescues) the jobs of dead workers, and purges expired jobs. A
--- crash is recorded in a job's history as the worker's id between a prefix and a suffix. A job that
--- is rescued max_stalls times in a row before it starts also counts as crashed.
+-- Makes due jobs ready, rescues the jobs of dead workers, and purges expired jobs.
+--
+-- A rescue counts as a crash if the job had started, or has been rescued max_stalls times in a row.
+-- The job's history then gets the entry history_prefix + the dead worker's id + history_suffix.
 -- params: max_jobs, max_stalls, may_rescue, history_prefix, history_suffix, due_mark
 SELECT * FROM @.maintain(
     :max_jobs, :max_stalls, :may_rescue, :history_prefix, :history_suffix, :due_mark);
 
 -- name: rescue_ownerless_jobs
--- Takes back the jobs of workers whose record was deleted manually.
+-- Rescues the jobs of workers whose record was deleted manually.
 -- params: max_jobs, now
 SELECT @.rescue_orphans(:max_jobs, :now);
