@@ -1,30 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements erasure: deletes one person's jobs in all states, with the data derived from them, for
- * example after a GDPR request. action.c calls jobq__erase_matches, at the end of this file, for a
- * command such as "jobqueue forget --state=any --tag=user:42".
+ * Erases one person's jobs and the copies of their data, for example after a GDPR request. For
+ * "jobqueue forget --state=any --tag=user:42", action.c calls jobq__erase_matches, at the end of
+ * this file. run->action has the command's options, and receives its counts.
  *
- * One pass over the store (a "round") has three parts:
+ * Jobs are not only in queues. A flow (a chain, batch or graph) stores its later jobs and its
+ * results itself. The erasure therefore first collects job ids in four sets. Suppose that user 42
+ * has the chain [Export, Send] and the job Order:
  *
- * 1. Find the jobs, and mark them as erased in their flows (chains, batches and graphs). Marking
- *    comes first, so that no flow takes a deletion for a failure, and so that an interrupted
- *    erasure can be repeated.
+ *     matched   Export, Order          they match, and were found in the queues
+ *     in_flows  Send                   it matches, and was found in the chain's records
+ *     derived   the chain's callbacks  they need not match, but go with the erased jobs
+ *     kept      Order                  it must stay, because it may have to refund a charge
+ *
+ * A job is erased if it is in one of the first three sets and not in `kept`. One pass over the
+ * store, a "round", has three parts:
+ *
+ * 1. Fill the sets, and mark Export and Send as erased in their chain. Marking comes first, so that
+ *    the chain does not take a deletion for a failure, and an interrupted erasure can be repeated.
  * 2. Delete the jobs, and their "hooks", the pending calls of their `failed` callbacks.
- * 3. Delete the flows that had no other jobs.
+ * 3. Delete the flows that had no other jobs. This waits for a later erasure if a job remains.
  *
  * If workers are running, a second round removes what they have stored meanwhile. Finally, the
  * framework erases its own records, such as Laravel's failed_jobs.
  *
- * Part 1 fills these sets of job ids in jobq__erasure:
- *
- * - `matched`: the jobs that match the filter.
- * - `in_flows`: the jobs whose payload or result matches where a flow stores it.
- * - `derived`: the child jobs and callbacks of the jobs above.
- * - `kept`: the jobs that must stay, and are reported to the user. Examples are a Laravel chain
- *   that also has other people's jobs, and a job that may still have to refund a charge.
- *
- * jobq__erasure_erases_job is true for a job that is in one of the first three sets and not in
- * `kept`.
+ * action->skipped counts what could not be erased, such as a running hook. The kept jobs are added
+ * to it after the last round.
  */
 #include "api/admin/erase.h"
 
@@ -167,8 +168,8 @@ static int decide_deletion(void *context, const jobq_info *job)
     if (selected <= 0)
         return selected;
     if (!jobq__erasure_keeps_job(erasure, id)) {
-        /* Part 1 has missed the job if it was pushed or moved meanwhile. This call adds it to
-         * `kept` if its payload also contains other people's jobs, so `kept` is tested again. */
+        /* The job may have arrived after part 1. If its payload embeds other people's jobs, as a
+         * Laravel chain can, this call adds it to `kept`. */
         const int rc = jobq__erasure_examine_embedded(erasure, job, /* is_selected */ true);
 
         if (rc < 0)

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a new flow (a chain, batch or graph of jobs, its "members") in chunks. Each chunk is one
- * commit in the flow's "home" queue. jobq__chunk_write has the steps.
+ * Stores a new flow: a chain, batch or graph of jobs, its "members". A flow may be too large for
+ * one commit, so the producer fills a chunk, calls jobq__chunk_write, and begins the next.
  *
- * The first chunk includes the "summary", the record of the flow's state and counters. From then
- * on, only the "coordinator" changes that record. This is library code that workers take turns to
- * run, and later chunks inform it through events. A chunk thus only adds data, and a web request
- * does not wait for a worker's lock.
+ * All chunks are committed in one queue, the flow's "home". The first creates the flow's "summary",
+ * the record of its state and counters. From then on only the coordinator, which workers take turns
+ * to run, may change the summary. Later chunks send it events instead, so that a web request need
+ * not wait for a worker's lock. For a batch of 1200 jobs:
  *
- * The last chunk "seals" the flow, which says that no more follow. If the producer dies before
- * that, the coordinator later stops the flow as "abandoned".
+ *     chunk  pushes    also stores
+ *     1      500 jobs  the summary, which counts these 500, and a CHUNK event
+ *     2      500 jobs  a CHUNK event: "500 more are enqueued, 1000 members so far"
+ *     3      200 jobs  a SEAL event: "200 more are enqueued, 1200 members, and that is all"
+ *
+ * Workers start on chunk 1 at once, but the batch cannot complete until it is sealed. If the
+ * producer dies before chunk 3, the coordinator stops the flow as "abandoned" after an hour.
  */
 #include "api/flows/chunk_writer.h"
 
@@ -75,6 +80,7 @@ static void add_event(jobq__chunk_writer *writer, const jobq__flow_event *event)
     writer->events.count++;
 }
 
+/* Adds a member that can run at once. The caller stores those that must wait for other members. */
 void jobq__chunk_enqueue(jobq__chunk_writer *writer, jobq_slice encoded)
 {
     jobq__decoder in = jobq__decoder_of(encoded);
@@ -151,8 +157,7 @@ static int drop_chunk_if_stopped(jobq__chunk_writer *writer)
     return 0;
 }
 
-/* Only the first chunk writes the summary, which then belongs to the coordinator. This event tells
- * the coordinator how to update it. All types of event share the fields `index` and `count`. */
+/* Adds the CHUNK or SEAL event. The jobs of the first chunk are already counted in the summary. */
 static void add_progress_event(jobq__chunk_writer *writer, int64_t members_so_far, bool is_first,
                                bool is_last)
 {

@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public functions with which the PHP and Python extensions give up a job, and learn how its
- * rollback has ended.
+ * Lets the PHP and Python extensions undo a job's steps before its failure is reported.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
+ * Suppose that a handler has completed the steps "reserve" and "charge". Each has an "undo", a
+ * function that reverses it. The handler then "gives up": it calls fail(), or does not catch the
+ * failure of a third step. It now runs once more for each undo, and a framework such as Laravel
+ * must see no failure until the end:
  *
- * 1. The handler fails for good. jobq_job_give_up or jobq_job_suspend_to_undo asks for the
- *    rollback.
- * 2. The handler runs again for each undo. jobq_job_is_undoing is true during these runs.
- * 3. After the last one, jobq_job_check_undos returns the failure for the framework to report.
+ *     run  the handler       the extension calls       which
+ *     1    gives up          jobq_job_suspend_to_undo  ends the run, and keeps its error
+ *     2    undoes "charge"   jobq_job_check_undos      returns 0: nothing to report yet
+ *     3    undoes "reserve"  jobq_job_check_undos      returns 1, with the error of run 1
+ *
+ * After run 1, the worker stores an "undo request" and retries the job (undo_review.c). Runs 2 and
+ * 3 find that request when they load the steps, which sets job->undo_run.
+ *
+ * Runs 1 and 3 end in jobq__job_force_failure. It sets job->suspended to stop the handler, and
+ * saves the error in suspension_error. If the job must die, as in run 3, forced_reason says why.
  */
 #include <jobqueue/steps.h>
 
@@ -41,8 +47,8 @@ static int load_if_stored(jobq_job *job)
     return rc < 0 ? rc : 1;
 }
 
-/* Notes that the handler has failed the job on purpose, or has not caught the failure of a step. If
- * that would make the job dead, its pending undos run first. */
+/* Unlike jobq_job_suspend_to_undo, this does not end the run. The worker reads the flag afterwards,
+ * if the outcome would make the job dead. */
 void jobq_job_give_up(jobq_job *job)
 {
     if (job)
@@ -54,9 +60,8 @@ static bool has_run_ended(const jobq_job *job)
     return job->suspended || job->must_fail || job->settled;
 }
 
-/* An adapter calls this before its framework reports a job as failed, because the undos must run
- * first. If undos are pending, this gives up the job, ends the run and returns 1. Otherwise it
- * returns 0 or an error code. */
+/* If undos have yet to run, gives up, ends the run and returns 1. Otherwise returns 0 or an error
+ * code. */
 int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 {
     jobq__undos undos;
@@ -88,8 +93,8 @@ static const char *text_of(jobq_slice text)
     return text.p ? text.p : "";
 }
 
-/* Called after the handler has ended. Returns 1 and fills *end_out if the job must fail because of
- * its undos, and otherwise 0 or an error code. */
+/* Called after the handler has ended. Returns 1 and fills *end_out if the job must die, because its
+ * undos are complete or cannot be completed. Otherwise returns 0 or an error code. */
 int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
 {
     const int has_steps = load_if_stored(job);
@@ -97,19 +102,17 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
     if (has_steps <= 0)
         return has_steps;
     if (!has_run_ended(job)) {
+        /* This may end the run, for example if the handler no longer reaches "charge". */
         const int rc = jobq__undo_check_return(job);
 
         if (rc < 0)
             return rc;
     }
 
-    /* If the job was ended, just now or earlier in the run, jobq__job_force_failure has saved the
-     * reason in forced_reason and the error in suspension_error. */
     if (job->forced_reason == JOBQ__REASON_NONE)
         return 0;
 
-    /* jobq__job_force_failure sets this flag to stop the handler. The caller must now see a failed
-     * job, and not a waiting one. */
+    /* The handler has stopped. The caller must now see a failed job, and not a waiting one. */
     job->suspended = false;
     *end_out = (jobq_undo_end){.reason = jobq__reason_name(job->forced_reason),
                                .error_class = text_of(job->suspension_error.class_name),
@@ -117,8 +120,8 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
                                .trace = text_of(job->suspension_error.trace)};
     if (job->undo_run) {
         end_out->is_undone = job->forced_reason != JOBQ__REASON_UNDO_FAILED;
-        /* Fences are run numbers. If the rollback was requested before the last manual retry, the
-         * job has been dead before, and its framework must not report the failure again. */
+        /* A fence is the number of a run. If the undo request is older than the last manual retry,
+         * the job has been dead before, and the framework has already reported that. */
         end_out->was_dead = job->undo_run->undos.request.fence <= jobq__job_retry_fence(job);
     }
     return 1;

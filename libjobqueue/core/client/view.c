@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements using() in PHP and Python, which pushes jobs through the application's own database
- * connection, so that they are committed or rolled back with its data.
+ * connection, so that they are committed or rolled back with its data:
  *
- * A view (not an SQL view) is a queue handle that is derived from an ordinary one, its parent. It
- * has a small driver of its own, which consists of view_push.c and the view_* functions here. Each
- * executes SQL statements between jobq__view_begin and jobq__view_end. After an error, the
- * remaining statements are skipped, and jobq__view_end returns the error.
+ *     $pdo->beginTransaction();
+ *     $view = $queue->using($pdo);    jobq_view_new; $queue is the view's "parent"
+ *     $view->push(...);               passes SQL to a callback, which runs it on $pdo
+ *     $pdo->commit();                 workers can now see the job
  *
- * The application may keep its transaction open for long, so the statements avoid locking rows that
- * workers need. On a database server, the parent connects only briefly: to migrate, to identify its
- * database, and to write rows that other producers need too, such as unique keys. On SQLite
- * (has_single_writer), the parent would wait for the application's lock, so the view does all that.
+ * To the rest of the library, a "view" is an ordinary queue handle. Only its driver differs, which
+ * consists of view_push.c and the view_* functions here. Each binds parameters and runs the real
+ * driver's statements (connection->sql) between jobq__view_begin and jobq__view_end. After an
+ * error, the remaining statements are skipped, and jobq__view_end returns the error.
+ *
+ * A row that the view writes stays locked until the application commits, which may take long. Rows
+ * that other producers need too are therefore written on the parent's connection. On SQLite
+ * (has_single_writer) the parent would wait for the application, so the view writes everything.
  */
 #include "core/client/view.h"
 
@@ -78,8 +82,11 @@ static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
 
 /* ---- flows and signals ----------------------------------------------------------------------- */
 
-/* A flow (a chain, batch or graph of jobs) keeps its state in the store's key-value table. A
- * message is a row in the journal, a table of events that the queue's workers process. */
+/* To start a flow (a chain, batch or graph of jobs), the library writes its state to the store's
+ * key-value table. It also adds "messages", events for the queue's workers to process.
+ *
+ * These writes begin with a "recheck" that the connection still leads to the store's database,
+ * because the application may have switched to another, as with MySQL's USE. */
 
 static jobq_slice read_key(jobq__view_op *op, const char *sql, jobq_slice queue, jobq_slice key,
                            jobq_batch *out)
@@ -201,8 +208,7 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
 
 /* ---- the handle ------------------------------------------------------------------------------ */
 
-/* Returns the handle that writes the rows which other producers need too. That is a view's parent,
- * except on SQLite, where the parent would wait for the application's own write lock. */
+/* Returns the handle that writes the rows which other producers need too. */
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
 {
     return queue->parent && !connection_of(queue)->sql->has_single_writer ? queue->parent : queue;
@@ -261,7 +267,8 @@ int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_
                                             .user_data = user_data,
                                             .id = connection_id};
 
-    /* A server's driver needs a handle to build SQL. That handle never connects. */
+    /* The PostgreSQL and MySQL drivers need a handle of their own to build SQL. This `builder`
+     * never connects, and jobq_view_free closes it. */
     v->driver.close = real->close;
     rc = real->tx_dialect->has_single_writer
              ? 0

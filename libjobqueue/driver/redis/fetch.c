@@ -3,18 +3,25 @@
  * Decides which commands reserve a worker's next jobs. exchange.c calls jobq__redis_add_fetch(),
  * sends the pipeline, and passes the replies to jobq__redis_finish_fetch().
  *
- * Ready jobs are in Redis streams, several per queue. They must be taken in order of precedence:
- * earlier queues first, and then higher priorities. reserve.lua can do all of that, but passing job
- * bodies through Lua is slow. Each fetch therefore guesses which stream will supply the next jobs
- * (store->direct), and the next fetch reads that stream with a plain XREADGROUP, the "direct read".
- * For example, a worker that has just filled its batch from "mail" at priority 0 reads that stream
- * directly, and reserve.lua only takes the more urgent jobs that have arrived since.
+ * Each queue has one Redis stream per priority. Jobs are taken in order of precedence: earlier
+ * queues first, and then higher priorities. reserve.lua can do that alone, but passing job bodies
+ * through Lua is slow. The stream that is likely to have the jobs (store->direct) is therefore read
+ * with a plain XREADGROUP, the "direct read". Suppose that a worker wants 10 jobs, and got its last
+ * batch from "mail" at priority 0:
  *
- * If the two commands together return too many jobs, a second round trip gives the surplus back. If
- * they return too few, it reads the streams of lower precedence.
+ *     stream               read by          jobs in case A  in case B  in case C
+ *     mail, priority 5     reserve.lua      0               2          0
+ *     mail, priority 0     the direct read  10              10         6
+ *     reports, priority 0  neither
  *
- * fetch->exchange is the caller's request, such as `want` jobs. The other fields of `fetch` are the
- * progress so far, which reserve.c updates from each reply.
+ * A is the usual case. The commands are sent together, so neither knows what the other finds, and B
+ * and C need a second round trip. In B it gives back the "surplus" of 2 jobs. In C it runs
+ * reserve.lua for the missing 4, this time on all streams.
+ *
+ * This is done for a "range" of the worker's queues. On a single server, that is all of them. On a
+ * Cluster a script can access only one queue, so each queue in turn is the range.
+ *
+ * fetch->exchange is the caller's request. The rest of `fetch` is the progress so far.
  */
 #include "driver/redis/exchange.h"
 #include "util/error.h"
@@ -47,9 +54,7 @@ static size_t remaining_bytes(const rds_fetch *fetch)
     return limit > fetch->bytes ? limit - fetch->bytes : 1;
 }
 
-/* Pipelines reserve.lua for the current range of the worker's queues, from fetch->range_start up to
- * range_end. On a single server, that is all of them. On a Cluster a script can access only one
- * queue, so the range is one queue and advances with each round trip. */
+/* Pipelines reserve.lua for the current range of queues. */
 static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_directly)
 {
     rds_store *store = fetch->store;

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
  * The working state for updating flows. A flow is a chain, batch or graph of jobs, its "members".
- * Its callbacks, such as a batch's `catch`, also run as jobs. format.h describes the stored
- * records.
  *
- * An updater lives for one "round", which is one transaction of a queue's background work
- * (coordinator/round.h). Suppose that job A of a graph is done, and 5000 jobs depend on it:
+ * Take a graph in which 5000 members depend on member A, and a `catch` callback runs on failure. At
+ * first only A is in a queue. The rest is stored as records (format.h):
  *
- * 1. advance.c reads the event "A is done", loads the flow and updates its counters.
- * 2. Pushing the dependents may be too much for one transaction, so it adds a "task" for that.
- * 3. tasks.c runs the task until the transaction is full. It then saves the task in a stored timer,
- *    from which a later round continues.
+ *     the "summary"  the flow's state and counters
+ *     the "nodes"    each holds the job of a waiting member or a callback until it is pushed
+ *
+ * An updater changes these records during one "round", a transaction of a queue's background work
+ * (coordinator/round.h). When A is done:
+ *
+ * 1. advance.c reads the event "A is done", loads the summary and updates its counters.
+ * 2. Pushing 5000 jobs is too much for one transaction, so it adds a "task": NOTIFY, for A.
+ * 3. tasks.c runs the task until the transaction is full. It then saves the task and its `position`
+ *    in a stored timer, from which a later round continues.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
 #define JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
@@ -20,7 +24,7 @@
 
 /* ---- the state of a round -------------------------------------------------------------------- */
 
-/* A flow that this round has loaded. Its summary (state and counters) is stored at the end. */
+/* A flow that this round has loaded. Its summary is stored when the round ends. */
 typedef struct jobq__loaded_flow {
     struct jobq__loaded_flow *next;
     jobq_slice id;
@@ -30,18 +34,19 @@ typedef struct jobq__loaded_flow {
     jobq__flow_summary summary;
 } jobq__loaded_flow;
 
-/* The type of a task. It is also the first byte of the timer's payload when the task is saved.
- *
- * A flow's "creator" is the process that stores it, in several chunks if it is large. Its "parent",
- * if it has one, is the job that has started the members as its child jobs and waits for them. */
+/* The letter is the first byte of a saved task. */
 typedef enum {
-    JOBQ__TASK_NOTIFY = 'n',        /* tell the dependents of member `index` that it is done */
-    JOBQ__TASK_CALLBACK = 'c',      /* enqueue the callback that has this `index` */
-    JOBQ__TASK_STOP = 's',          /* make each queue of a stopped flow cancel its members */
-    JOBQ__TASK_ABANDON = 'a',       /* stop the flow if its creator has gone silent */
-    JOBQ__TASK_EXPIRE = 'e',        /* delete the flow */
-    JOBQ__TASK_REPORT = 'p',        /* give the outcomes of the members to the parent */
-    JOBQ__TASK_WATCH = 'P',         /* cancel the flow if its parent no longer waits */
+    JOBQ__TASK_NOTIFY = 'n',   /* tell the dependents of member `index` that it is done */
+    JOBQ__TASK_CALLBACK = 'c', /* enqueue the callback that has this `index` */
+    JOBQ__TASK_STOP = 's',     /* make each queue of a stopped flow cancel its members */
+    JOBQ__TASK_ABANDON = 'a',  /* stop a partly stored flow if no more members arrive */
+    JOBQ__TASK_EXPIRE = 'e',   /* delete the flow */
+
+    /* For a flow of child jobs, which a "parent" job has started and waits for: */
+    JOBQ__TASK_REPORT = 'p', /* give the outcomes of the members to the parent */
+    JOBQ__TASK_WATCH = 'P',  /* cancel the flow if its parent no longer waits */
+
+    /* What STOP sends to each queue: */
     JOBQ__TASK_CANCEL_MEMBERS = 'w' /* cancel its members in this queue (cancel_members.c) */
 } jobq__task_type;
 
@@ -53,7 +58,7 @@ typedef struct jobq__task {
 
     /* The task's progress through the jobs to enqueue: the dependents, or one callback. */
     int64_t position;       /* the next one to handle */
-    int64_t prefetched_end; /* the first one whose record this round has not read */
+    int64_t prefetched_end; /* the first one whose node this round has not read */
 } jobq__task;
 
 typedef struct {
@@ -67,7 +72,7 @@ typedef struct {
     jobq__task *tasks, **tasks_end; /* a linked list, and the link at which to append */
 
     /* These bound the work of one round: */
-    size_t read_nodes, read_bytes; /* how many records and bytes the tasks have read */
+    size_t read_nodes, read_bytes; /* how many nodes and bytes the tasks have read */
     int64_t slow_work_until_ms;    /* see jobq__updater_has_time */
 
     size_t woken_parents; /* output: how many got their children's outcomes */
@@ -78,10 +83,8 @@ typedef struct {
 /* Finds the flow, or adds it and prefetches its summary. Returns NULL after an error, and for an
  * invalid id. */
 jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slice id);
-/* Delivers an event, such as "push this member", to the queue event->to. The members of a flow can
- * be in several queues, but a round changes only its own. An event for another queue therefore goes
- * into the outbox. For this queue, PUSH and CANCEL_MEMBERS events take effect and others are
- * ignored. */
+/* Delivers a PUSH or CANCEL_MEMBERS event to the queue event->to. A round can change only its own
+ * queue, so an event for another queue goes into the outbox, whatever its type. */
 void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_event *event);
 /* Enqueues a callback, unless the flow has none of this kind or has already triggered it. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
@@ -91,7 +94,7 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
 
 /* Gives a flow its final state, unless it is stopped already, and cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state);
-/* Stops a flow whose creator has died or given up after storing only some of the members, and
+/* Stops a flow whose producer has died or given up after storing only some of the members, and
  * triggers its `catch`. Does nothing if all members were stored. */
 void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow);
 /* Cancels child jobs for which their parent no longer waits, for example after a timeout. */
@@ -103,9 +106,8 @@ void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow);
  * as "the record of a callback". */
 void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                               const char *record);
-/* Does the same for a "node", the record that holds the job of the member or callback `index` until
- * it is pushed. For a member, this also triggers the flow's `catch`. The caller must leave the node
- * as it is and continue without it. */
+/* Does the same for the node of the member or callback `index`. For a member, this also triggers
+ * the flow's `catch`. The caller must leave the node as it is and continue without it. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index);
 

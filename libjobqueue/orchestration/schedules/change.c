@@ -3,13 +3,21 @@
  * Finds, removes, pauses, creates and updates schedules. A schedule pushes a job at recurring
  * times, its "ticks".
  *
- * A schedule is stored in its job's queue. An index entry, its "location", says which queue that is
- * (location.h). Each operation reads the location into `ref`, and calls its try_* function. If
- * another process has moved the schedule meanwhile, that function returns JOBQ__LOCATION_CHANGED,
- * and the operation starts again.
+ * A schedule is stored in its job's queue, but callers know only its name. An index therefore has a
+ * "location" for each name. If a new definition changes the queue from "mail" to "reports", the
+ * schedule moves. That takes several commits (move.c), which other processes can see:
  *
- * A schedule's definition comes from an API call, or from a worker that "declares" it, which means
- * that it has the schedule in its code. Workers list their declarations in the store.
+ *             location.queue  location.old_queue  the schedule is in
+ *     before  mail            NULL                mail
+ *     during  reports         mail                mail, then both, then reports
+ *     after   reports         NULL                reports
+ *
+ * Each operation reads the location into `ref`, and calls its try_* function. If the location has
+ * changed meanwhile, that returns JOBQ__LOCATION_CHANGED, and the operation starts again.
+ * location.queue is NULL if there is no such schedule.
+ *
+ * A definition comes from an API call, or from the code of a worker. Such a worker "declares" the
+ * schedule: it lists the definition in its own entry in the store.
  */
 #include "orchestration/schedules/change.h"
 
@@ -123,13 +131,13 @@ typedef struct {
     jobq_schedule_change outcome; /* output */
 } store_request;
 
-/* Whether the schedule's ticks are held back for a reason that storing it again removes. It is then
- * stored even if its definition is unchanged.
+/* `held` says why a schedule's ticks have stopped. Storing the definition restarts them, so in two
+ * cases it is stored even if it is unchanged:
  *
- * - NOT_DECLARED: a tick waits for a worker that declares the schedule. The caller is such a
- *   worker, and may exit before the tick's next regular retry.
- * - MOVING: a move has stopped the ticks, but a failover of the store has lost the location that
- *   describes the move, so no process would finish it. */
+ * - NOT_DECLARED: no live worker declared the schedule. The caller does, but may exit before that
+ *   is checked again.
+ * - MOVING: a move stopped the ticks, yet the location shows no move. A failover of the store has
+ *   lost that write, so no process would finish the move. */
 static bool must_restart_ticks(const jobq__schedule *stored)
 {
     return stored->held == JOBQ__HELD_NOT_DECLARED || stored->held == JOBQ__HELD_MOVING;

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job from ending while some of its steps still have to be compensated.
+ * Keeps a job from ending while some of its steps still have to be undone, as in a saga.
  *
- * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
- * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
- * succeeded, the job completes, or the handler declares its steps final.
+ * Suppose that a handler has run the step "charge", whose "undo" is a refund. The run ends, and the
+ * worker decides that the job is dead or done. Before it stores this decision, the `disposition`,
+ * it calls jobq__undos_review. If the refund is still pending, that overrides the decision:
  *
- * After a run, the worker decides whether the job is done, dead or retried: its `disposition`.
- * Before storing that, it calls jobq__undos_review, with a description of the run in `review`. If
- * the job would end with pending undos, the disposition is changed:
+ *     how the run has ended                                    the job is
+ *     the job was cancelled                                    retried, to make the refund
+ *     it "gave up", by fail() or an uncaught step failure      retried, to make the refund
+ *     it tried to make the refund, and failed for good         kept as dead (UNDO_FAILED)
+ *     otherwise, as after too many crashes                     kept as dead; the user decides
  *
- * - If the job was cancelled, or its handler "gave up" by calling fail() or by not catching the
- *   failure of a step, it is retried. An "undo request" in its attachments (key-value pairs that
- *   are stored with the job) tells the next run to perform the undos.
- * - Otherwise it is kept as a dead job, and the user chooses whether to retry or cancel it.
+ * What makes the retry run the undos is an "undo request". This file stores one, and so does a
+ * user's cancellation (request_undo.c), possibly in the middle of a run.
  *
- * Below, `call` is the store call that has read the attachments. It is reused to write the request,
- * because it identifies the job and its lease, and has the store's time and the memory for replies.
+ * Steps and the undo request are "attachments", key-value pairs that are stored with the job.
+ * `call` is the store call that has read them, and is reused to write the request.
  */
 #include "orchestration/steps/undo_review.h"
 
@@ -31,10 +31,8 @@ static bool must_undo(const jobq__undos *undos, jobq__cause cause,
         return true;
     if (!undos->is_requested)
         return cause.gives_up;
-    /* The job already has an undo request. If this run tried the undos and failed, the job stays
-     * dead. It gets another run only if this one never tried them: the request arrived while the
-     * handler was running ordinary steps (`began_step`), or the job expired before the handler was
-     * called. */
+    /* The undos were requested before. Retry only in the two cases in which this run has not tried
+     * them: it was already running ordinary steps, or the job expired before its handler began. */
     return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
 }
 
@@ -60,7 +58,7 @@ static int store_request(jobq__store *store, jobq_attachments *call,
 }
 
 /* Stores the undo request, and turns the disposition into a retry with fresh counters. It also
- * withdraws the job's ordinary cancel request, which would keep the next run from starting. */
+ * clears the job's `cancel` flag in the store, which would keep the next run from starting. */
 static int continue_with_undos(jobq__store *store, jobq_attachments *call,
                                const jobq__undo_review *review, jobq__disposition *disposition)
 {
@@ -101,8 +99,8 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
     disposition->keep_tombstone = false; /* keep the whole job, not only its id */
 }
 
-/* Changes the reason to "cancelled" if a cancel request has arrived that the worker has not seen.
- * The store would otherwise end the job as cancelled without its undos having run. */
+/* Changes the reason to "cancelled" if the job's `cancel` flag was set after the worker last
+ * looked. The store would otherwise end the job as cancelled without its undos having run. */
 static int apply_late_cancellation(jobq__store *store, const jobq__undo_review *review,
                                    jobq__disposition *disposition)
 {

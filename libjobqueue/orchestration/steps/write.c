@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the record of a step. A step is a named part of a handler, such as "charge", whose outcome
- * is stored so that a later run of the job replays it. The record is an "attachment", a key-value
- * pair that is stored with the job.
+ * Stores the record of a step. A step is a named part of a handler, such as "charge". Its record
+ * has its state and result, so that a later run of the job need not repeat it.
  *
- * jobq__steps_write encodes the record, checks the job's size limit, makes one store call, and
- * updates the run's cache. The same call can also store:
+ * Records are "attachments", key-value pairs that are stored with the job. A run loads them into
+ * job->steps->cache and reads them from there, so every write must update that cache too.
+ * jobq__steps_write encodes the record, checks the size limit, and makes one atomic store call.
  *
- * - another attachment of the caller's choice (write->other);
- * - the fact that the step has an "undo", a function that compensates it, such as a refund;
- * - a marker that the job has made progress, which gives it all of its tries again (progress.h);
- * - the key that the job is about to wait for (write->awaited), such as that of an approval signal.
- *   The store wakes the job when that key is written.
+ * For example, a step that waits for the signal "approved" writes twice:
+ *
+ *     when                 write->record  and in the same call
+ *     it begins to wait    SUSPENDED      write->awaited: wake the job when this key is written
+ *     the signal has come  DONE           write->other: mark the signal's attachment as used
+ *
+ * Storing a record normally counts as "progress", which gives the job all of its tries and its full
+ * timeout again.
  */
 #include "orchestration/steps/write.h"
 
@@ -22,9 +25,8 @@
 
 enum { OVER_LIMIT_BYTES = 65536 }; /* allowed for records without a result; see check_size */
 
-/* Encodes write->record. A new failure is marked with the number of this run (job->fence), so that
- * a later run can tell whether an operator has retried the job since. A write that
- * makes_no_progress, such as one that only notes the start of a try, leaves that mark as it is. */
+/* A failure is stored with the number of this run, job->fence. A later run can then tell whether an
+ * operator has retried the job since, in which case the step runs again (failures.h). */
 static void encode_record(const jobq_job *job, const jobq__step_write *write, jobq__buf *out)
 {
     jobq__step_record record = *write->record;
@@ -38,9 +40,8 @@ static void encode_record(const jobq_job *job, const jobq__step_write *write, jo
     jobq__step_record_encode(out, &record);
 }
 
-/* Returns JOBQ_ELIMIT if the job's steps would be too large once the step's record has `size`
- * bytes, and otherwise 0. Besides the record, a write can replace or delete a second attachment
- * (write->other), such as the report of child jobs whose results move into the record. */
+/* Returns JOBQ_ELIMIT if the job's steps would be too large with a record of `size` bytes, and
+ * otherwise 0. The attachments that this write replaces or deletes no longer count. */
 static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,
                       const jobq__step_write *write)
 {
@@ -125,6 +126,7 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         writes[call.write_count++] = write->other;
     if (undo.key.p)
         writes[call.write_count++] = undo;
+    /* The marker preserves the reset of the tries if this process crashes (progress.h). */
     if (is_progress && marker.key.p)
         writes[call.write_count++] = marker;
 
@@ -146,8 +148,8 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return cache_write(job, step, write, &call);
 }
 
-/* Like send_write, but also stores an empty record for the step's undo. From then on, the undo is
- * "pending": it may have to run. */
+/* A step can have an "undo", a function that reverses it, such as a refund. This is send_write with
+ * an empty record for that undo, which tells later runs that it may have to be called. */
 static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                                 jobq_slice encoded)
 {

@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the calls that a handler makes on its job in a child process, such as reporting
- * progress or checking for cancellation. The table at the end lists them.
+ * Implements the calls that a handler makes on its job, such as reporting progress or checking for
+ * cancellation. The table at the end lists them.
  *
- * They mostly read or write the child's slot: the memory that it shares with the dispatcher
- * process, which talks to the store, and the master process, which enforces timeouts.
+ * The handler runs in a child process. Most calls only access the child's "slot", the memory that
+ * it shares with two other processes:
  *
- * The slot has a run entry for each running job, which later jobs reuse without clearing it. Each
- * part of the entry is therefore tagged with its job's serial number, the delivery number. For
- * example, if delivery 8 is running and run->log_delivery is 7, the log is an earlier job's.
+ *                                 reads from the slot         writes to it
+ *     the dispatcher (store I/O)  outcome, current step, log  "cancelled", "lease lost"
+ *     the master (timeouts)       deadline                    interrupts
+ *
+ * Within the slot, each running job has a "run entry", which the next job reuses without clearing
+ * it. Data is therefore tagged with its job's serial number, delivery_of(job). While job 8 runs,
+ * run->log_delivery == 7 means that the log is left over from job 7. The tag is written last.
+ *
+ * Two kinds of caller must leave the entry alone: a job that has ended, whose delivery_of() is 0,
+ * and a process that the handler itself has forked (jobq__worker_is_forked).
  */
 #include <string.h>
 

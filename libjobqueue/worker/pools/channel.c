@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's side of the socket to its supervisor, the process that starts and restarts named pools
- * (supervisor.h). The worker sends lines of text that report its state, and receives signal
- * numbers. channel.h defines the formats.
+ * A worker's side of the socket to its supervisor. The supervisor keeps one worker process running
+ * for each named pool, such as "mail". In the life of that process:
  *
- * The supervisor passes the socket in an environment variable, together with:
- * - the restart mark: the store's two counters of restart requests (generation and control
- *   version), as the pool's previous process last saw them. Only newer requests apply to this one;
- * - the instance, a part of the worker id that stays the same when the pool is restarted;
- * - the name of the pool.
+ *     open         finds the socket and the pool's name in an environment variable
+ *     join         sends the first report, "report 1 2 40", once the application has loaded
+ *     report       repeats it when the state changes, and once a second
+ *     next_signal  receives a signal that the supervisor passes on, as one byte
+ *     leave        may send a last report, which asks not to be restarted
+ *
+ * In the report, 1 is the state (JOBQ__REPORT_* flags), and "2 40" is the "restart mark". Restart
+ * requests raise two counters in the store, and the mark has the values that this worker has seen.
+ * The supervisor hands it to the pool's next process. If that finds "3 41" in the store, another
+ * restart was requested while it was loading, so its code may be outdated and it restarts too.
  */
 #include "worker/pools/channel.h"
 
@@ -25,8 +29,8 @@
 /* The variable has these numbers and then the name, as in "5 4711 2 40 81234 mail". */
 enum {
     FIELD_FD,
-    FIELD_SUPERVISOR,
-    FIELD_GENERATION,
+    FIELD_SUPERVISOR, /* its pid */
+    FIELD_GENERATION, /* with the next field, the restart mark */
     FIELD_CONTROL_VERSION,
     FIELD_INSTANCE,
     FIELDS
@@ -56,6 +60,8 @@ static const char *parse_environment(int64_t fields[FIELDS])
     return rest + 1;
 }
 
+/* The instance is a part of the worker id. All processes of a pool get the same one, so that a
+ * paused worker stays paused after a restart. */
 void jobq__channel_adopt_instance(void)
 {
     int64_t fields[FIELDS];
@@ -141,8 +147,7 @@ static bool send_report(const jobq_worker *worker, int state_flags, jobq_restart
 /* Tells the supervisor that the application has loaded and the worker is starting. */
 int jobq__channel_join(jobq_worker *worker)
 {
-    /* A deployment may have requested a restart while this process was still loading the old code.
-     * Continuing from the previous process's mark makes the worker obey that request. */
+    /* Obey the restart requests that arrived while the application was loading. */
     if (channel.previous_mark.generation != JOBQ__RESTART_MARK_UNKNOWN)
         worker->restart_mark = channel.previous_mark;
     jobq__os_kill_on_parent_exit();

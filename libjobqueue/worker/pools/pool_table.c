@@ -1,8 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Adds, removes and restarts the supervisor's pools (workers with their own queues and options). A
- * deployment can change which pools are configured. An entry with an empty name is unused. This
- * file only sets when a pool's next process is due, and supervisor.c starts it.
+ * Adds, removes and restarts the supervisor's pools. A pool is a worker with its own queues and
+ * options, for which the supervisor keeps one process running.
+ *
+ * `pools` is an array of fixed size. This file only sets when a pool's next process is due, and
+ * supervisor.c starts it:
+ *
+ *     name       current    start_at_ms
+ *     "mail"     a process  NOT_SCHEDULED  running
+ *     "reports"  NULL       in 2 s         waiting, for example after a crash
+ *     "import"   NULL       NOT_SCHEDULED  ended for good
+ *     ""                                   an unused entry
+ *
+ * If a deployment changes the configured `names` to "mail video", jobq__pool_table_add adds
+ * "video", and jobq__pool_table_retain removes "reports" and "import".
+ *
+ * Processes are stopped with SIGHUP, which tells a worker to finish its running jobs and exit.
  */
 #include "worker/pools/pool_table.h"
 
@@ -11,6 +24,7 @@
 #include "util/rng.h"
 #include "util/str.h"
 
+/* Detaches the current process, which is left to finish, and sets when the next one starts. */
 void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms)
 {
     if (pool->current)
@@ -32,6 +46,8 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
                           bool is_first_startup)
 {
     for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
+        /* Each process of the pool gets `instance` for its worker id, and ignores the restart
+         * requests that its predecessor has seen (channel.c). The first has no predecessor. */
         jobq__pool added = {
             .start_at_ms = now_ms,
             .exit_code = JOBQ__NO_EXIT_CODE,
@@ -41,7 +57,7 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
         jobq__pool *unused = find_pool(pools, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
-        if (jobq__pool_is_unnamed(&added))
+        if (jobq__pool_is_unnamed(&added)) /* no pools are configured */
             jobq__format(added.label, sizeof(added.label), "the worker");
         else
             jobq__format(added.label, sizeof(added.label), "pool \"%s\"", added.name);
@@ -51,7 +67,7 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
     }
 }
 
-/* Stops and forgets the pools that are not in `names`, a list separated by spaces. */
+/* Stops and forgets the pools that are not in `names`. */
 void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger *logger)
 {
     for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {
@@ -66,8 +82,7 @@ void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger 
     }
 }
 
-/* Restarts the running pools, and makes the waiting ones start now. To a worker, SIGHUP means
- * "finish the running jobs and exit for a restart". */
+/* Restarts the running pools, and makes the waiting ones start now. */
 void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms)
 {
     for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {

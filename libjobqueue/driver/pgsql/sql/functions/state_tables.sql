@@ -3,26 +3,31 @@
 -- Adds jobs to the tables that represent their states, and removes them.
 --
 -- Every job has a row in `job`, whose primary key is `seq`. Until it ends, it also has one "entry",
--- a small row in one of these tables:
+-- a small row in one of five tables. Take a job that is pushed with a delay for the group "acme", a
+-- customer with a concurrency limit. Its entry moves through these tables:
 --
---   ready     it can run; sorted by `rank`, which encodes the priority, and then by time
---   rescued   it can run again, because its worker's lease has expired
---   delayed   it waits for a time or, as a "successor", for another job to release a unique key
---   blocked   it waits for a concurrency or rate limit of its group, such as a customer
---   reserved  a worker has it
+--   delayed   until it is due
+--   blocked   until the limit "admits" it; a job without a group skips this
+--   ready     until a worker takes it, in the order of (rank, available_at, seq)
+--   reserved  while the worker has it
+--   rescued   if that worker's lease expires, until another takes it
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- `rank` encodes the priority, and lower ranks run first. Each priority has two, such as 18 and 19.
+-- The job starts with 19 and gets 18 when it is admitted, because it has already waited.
+--
+-- The key of a waiting job's entry is its sort order, and not `seq` alone. To find the entry, these
+-- functions rebuild that key from the row in `job`.
+--
+-- ../queries/common.sql explains the schema marker, the names in braces and the planner hints.
 
--- Each priority has two ranks, such as 18 and 19. A job has the odd one until its limits admit it,
--- and then the even one, so that it runs first. This returns the odd one. The planner inlines it.
+-- Returns the rank before admission: 19 for both 18 and 19. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.unadmitted_rank(rank smallint) RETURNS int
 LANGUAGE sql IMMUTABLE AS $$
     SELECT rank | 1
 $$;
 
--- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group, and must
--- therefore stay blocked until the group's limits let it run. A successor is delayed even if it is
--- due.
+-- Makes a job delayed, blocked or ready. A "successor" waits for another job to release a unique
+-- key, and is delayed even if it is due.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
     needs_admission boolean, successor boolean DEFAULT false
@@ -42,8 +47,8 @@ BEGIN
     END IF;
 END $$;
 
--- Finds a job's row in `blocked`. The row's `place` is the job's rank, or the rank minus RANKS if
--- the job was put at the front of its group, so both are tried. The planner inlines this function.
+-- Finds a job's entry in `blocked`. Its `place` is normally its rank. Subtracting RANKS makes that
+-- negative, which puts a job first in its group, so both are tried. The planner inlines this.
 CREATE OR REPLACE FUNCTION @.blocked_entry(
     job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint
 ) RETURNS TABLE (row_id tid) LANGUAGE sql STABLE AS $$

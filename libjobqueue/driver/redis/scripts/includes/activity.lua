@@ -1,16 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the activity log, in which workers record what they have done, such as metrics. Its keys
--- are store-wide, so that one script can read the entries of all queues on a Cluster too.
+-- Stores the activity log, the statistics over time that workers write and the dashboard reads.
 --
--- An entry (jobq_activity in driver/interface/) is identified by its kind, queue, time and label.
--- It holds four sums, a peak (a maximum, such as the longest run time) and opaque data, whose
--- meaning depends on the kind. Its weight, usually 1, stands for its size: reading and trimming are
--- limited by total weight instead of by the number of entries.
+-- An entry's id has its queue, time and label. Its value has four sums, a peak and optional data.
+-- The entry's "kind" says what these mean (core/activity_log.h). Kind 1, for example, counts the
+-- jobs of one name in ten minutes:
 --
--- An entry's id is "WEIGHT TIME QUEUE\0LABEL". Two sorted sets index the ids by time: one for the
--- kind, and one for the kind and queue. A hash maps each id to the four sums and the peak, each
--- followed by a space, and then the data.
+--   id     "1 1700000400000 mail\0SendMail"  weight, time, queue, label
+--   value  "98 2 100 30000000 4000000 "      sums: 98 done, 2 failed, 100 runs, 30 s in total;
+--                                            peak: the longest run took 4 s; no data
+--
+-- That entry is in three keys. They share a hash slot with those of the other queues, so that one
+-- script can read all of them on a Cluster too.
+--
+--   PREFIX:activity:1         sorted set: the ids of all queues, by time
+--   PREFIX:activity:1:mail    sorted set: the ids of this queue, by time
+--   PREFIX:activity_values:1  hash: id -> value
+--
+-- The weight is 1, or more for an entry with much data. It bounds the size of a reply: a read with
+-- a weight of 100 returns 100 small entries, or fewer large ones.
 
 --- @include "includes/base"
 
