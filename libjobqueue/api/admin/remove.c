@@ -1,18 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running. The
- * work has up to four phases, which continue_removal, near the end, runs in order:
+ * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running. This
+ * file only decides what runs next. removal_pass.c and remove_done.c handle the jobs.
  *
- * 1. PHASE_MAIN. A "pass" scans the selected states once, and changes the matching jobs in
- *    batches. It misses a job that moves to a place that it has already read, so passes repeat
- *    until they find nothing. Jobs that were pushed later do not match, so the set only shrinks.
- * 2. PHASE_RECHECK. In the chain A, B, the job B is in no queue until A has ended, so passes
- *    cannot reach it. Such "future members" are looked up after phase 1, and reported as skipped.
- *    If nothing was skipped, the passes run again, in case B was enqueued just before that lookup.
- * 3. PHASE_DONE_JOBS. Done jobs do not move, so one scan deletes them.
- * 4. PHASE_SUMMARIES deletes the matching "summaries", the entries in the history of done jobs.
+ * A "pass" scans the selected states one after another, and cancels or deletes the matches. It can
+ * miss a job that changes state meanwhile, and cannot remove one that a worker has prefetched, so
+ * passes repeat. For example, to delete 100 jobs:
  *
- * This file only decides what runs next. removal_pass.c and remove_done.c handle the jobs.
+ *     pass 1     deletes 98, misses job X, and finds job Y prefetched
+ *     pass 2     deletes X
+ *     pass 3     finds only Y, so a short sleep follows
+ *     pass 4     deletes Y, which its worker has returned to the queue
+ *     pass 5...  find nothing
+ *
+ * Jobs that are pushed after the action began do not match, so new work cannot prolong it.
+ * continue_removal, near the end, runs up to four phases:
+ *
+ * 1. PHASE_MAIN repeats passes, and then reports matching "future members" as skipped. In the chain
+ *    A, B, the job B is a future member until A has ended: it is in no queue, so no pass sees it.
+ * 2. PHASE_RECHECK repeats the passes. If B was enqueued between the last pass and the search for
+ *    future members, both have missed it.
+ * 3. PHASE_DONE_JOBS deletes done jobs. They do not change state, so one scan is enough.
+ * 4. PHASE_SUMMARIES deletes the matching entries in the history of done jobs.
  *
  * When a call has used up its time budget, it saves its progress in a cursor for the next call.
  */
@@ -132,12 +141,15 @@ static bool wait_for_held_jobs(removal_state *removal)
     return true;
 }
 
-/* Counts the pass that has ended, and decides whether another must follow:
+/* Decides from the counts of the pass that has ended whether another must follow:
  *
- * - After the first pass, or one that has changed jobs: at once.
- * - If it has only found jobs that a worker has prefetched or a transaction has locked (`held`,
- *   `may_return`): after a sleep, until MAX_WAIT_MS have passed.
- * - If it has found nothing: a few more times, provided that there are workers. */
+ *     count        the jobs were                      next pass
+ *     changed      cancelled or deleted               at once
+ *     held         prefetched or locked               after a sleep, for up to MAX_WAIT_MS
+ *     may_return   reserved, but perhaps unstarted    likewise
+ *     all are 0                                       a few more, if there are workers
+ *
+ * The first pass is always followed by a second at once. */
 static int finish_pass(removal_state *removal, bool *repeat_out)
 {
     const jobq__removal_counts *found = &removal->pass.found;
@@ -278,7 +290,7 @@ static int continue_removal(removal_state *removal)
     if (removal->run->action->dry_run)
         return continue_dry_run(removal);
 
-    /* Let a member match even if its flow enqueues it after the action has begun. */
+    /* A job that an older chain or graph enqueues during the action does not count as new work. */
     removal->run->selection.includes_late_members = concerns_future_members(removal);
     if (removal->phase == PHASE_MAIN) {
         rc = run_passes(removal);

@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back a "call", in which a parent job has pushed child jobs and waited for them. As in a
- * saga, each step of a job can have an "undo", a function that compensates for it if the job fails
- * for good or is cancelled.
+ * Rolls back the child jobs of a parent job that has given up or was cancelled, as in a saga.
  *
- * Suppose that a parent books three hotels with one child each, and is then cancelled. Child A is
- * done, B is dead, and C is still running. The rollback has two stages:
+ * A "step" is a part of a handler whose outcome is stored, and its "undo" is a function that
+ * reverses it. A "call" is a step that runs child jobs and waits for them (call.c). Suppose that a
+ * call books three hotels, with one child each, and the parent is cancelled:
  *
- * 1. jobq__call_stop cancels C, and then has the dead children run the undos of their own steps.
- *    Meanwhile the parent is suspended: it waits in its queue, and checks again in its next run.
- * 2. jobq__call_start_undo starts the undo that the parent gave to the call, which cancels A's
- *    booking.
+ *     child        stage 1: jobq__call_stop                stage 2: jobq__call_start_undo
+ *     A, done                                              the call's undo cancels A's booking
+ *     B, dead      runs the undos of its own steps
+ *     C, running   is cancelled, and then treated like B
  *
- * The children are a batch, the call's "flow". When all have ended, the flow writes a "report" of
- * their outcomes to one of the parent's keys. That wakes a parent which awaits the key.
+ * Stage 1 can take several runs of the parent. In between, the parent is suspended: it waits in its
+ * queue until a given time, or until an "awaited" key appears among its stored key-value pairs.
+ *
+ * The children's outcomes are stored in three places:
+ *
+ *     the flow     the batch that runs the children; it expires some time after they end
+ *     the report   a key of the parent, which the flow writes when all children have ended
+ *     the record   the step's own state, with the outcomes as the parent last saw them
  */
 #include "api/steps/call_undo.h"
 
@@ -43,9 +48,10 @@ static int inspect_flow(const jobq__call *call, jobq__store *store, bool *has_ac
     return rc;
 }
 
-/* Makes a dead child run its undos, and updates `status`. If the child's undo has already failed,
- * it gets another try only if an operator has retried the parent since. Returns a negative value on
- * error. */
+/* Makes a dead child run its undos, and updates `status`. Returns a negative value on error.
+ *
+ * If the child's undo failed at 10:00 and an operator retried the parent at 10:05, the undo gets
+ * another try. If it fails again at 10:06, it is reported in `status`. */
 static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_record *child,
                       const char *id, stop_status *status)
 {
@@ -112,9 +118,8 @@ static int stop_children(jobq__call *call, stop_status *status)
 
 /* Suspends the job while its children stop: for `wait_ms`, or until the report arrives.
  *
- * The report may exist already, for example while dead children run their undos. The job then only
- * needs to sleep. A suspended job sleeps only while it awaits a missing key, so it awaits one that
- * is never written. */
+ * While dead children run their undos, the report may exist already. Awaiting it would wake the job
+ * at once, so the job then awaits a key that is never written. */
 static int await_children(const jobq__call *call, int64_t wait_ms)
 {
     jobq__step_key key;
@@ -211,7 +216,8 @@ static int mark_children_with_effects_done(jobq__call *call, jobq__store *store)
     return 0;
 }
 
-/* Stage 2. If no child has succeeded, the undo is recorded as done without being run. */
+/* Stage 2. Sets step_out->state to JOBQ_STEP_UNDO if the handler must now run the call's undo. If
+ * no child has succeeded, there is nothing to reverse, and the undo is stored as done instead. */
 int jobq__call_start_undo(jobq__call *call, const jobq_conf *options, jobq_step *step_out)
 {
     const jobq__step_record *record = &call->step->record;

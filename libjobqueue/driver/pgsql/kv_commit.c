@@ -3,10 +3,18 @@
  * Stores the decisions of a queue's coordinator, the code that applies concurrency and rate limits,
  * fires schedules, and advances chains and batches.
  *
- * For example, the coordinator has read the event "a job of customer 42 has ended" (kv_read.c). One
- * call of the stored function kv_commit() then writes the new counters to a key-value table,
- * deletes the event from the journal table, makes the customer's next job ready, and releases the
- * "claim", the lock that the read took.
+ * The coordinator takes the queue's "claim", a lock, and reads its journal, a table of job events
+ * (kv_read.c). Jobs that a limit holds back wait in "lanes", usually one for each group of jobs,
+ * such as a customer's. One call of the stored function kv_commit() releases the claim, and applies
+ * these lists of a jobq_kv_commit atomically:
+ *
+ *     list         effect                         example
+ *     writes       set or delete key-value pairs  customer 42's count of running jobs
+ *     entries      are deleted from the journal   "a job of customer 42 has ended", now processed
+ *     messages     are appended to the journal    work for a later run of the coordinator
+ *     admissions   make waiting jobs ready        the next job in customer 42's lane
+ *     pushes       add jobs                       the next job of a chain
+ *     moves        put jobs into another lane     a paused job, which must not hold up the others
  *
  * Arguments are added in the order of the query's parameters (sql/queries/kv.sql). A list of
  * structs is sent as one array per field.
@@ -24,10 +32,10 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
         jobq__pgsql_append_slice(args, writes[i].value);
 }
 
-/* An admission makes the first `count` waiting jobs of a group, such as one customer's, ready.
- * `flags` say how these jobs then count against limits. If 5 are asked for and only 3 wait, the
- * server reports the shortfall in a journal event. It copies `mark`, a number that means something
- * only to the coordinator, into that event. */
+/* An admission makes the first `count` jobs of the lane `group` ready. Their new `flags` say how
+ * they count against limits. If the lane has too few jobs, the server reports that in the journal,
+ * with `mark`, the number of jobs that have arrived so far. The coordinator needs that number to
+ * correct its count of waiting jobs. */
 static void add_admissions(pgsql_params *args, const jobq_admission *admissions, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -44,8 +52,7 @@ static void add_admissions(pgsql_params *args, const jobq_admission *admissions,
         jobq__pgsql_append_int(args, admissions[i].flags);
 }
 
-/* A move puts a waiting job into another lane, a line of jobs that wait for the same limits. This
- * adds each job as it was read, so that the server can skip one that has changed since. */
+/* Adds each job to move as it was read, so that the server can skip one that has changed since. */
 static void add_move_sources(pgsql_params *args, const jobq_move *moves, size_t count)
 {
     jobq__pgsql_add_array(args, PG_INT8, count);
@@ -101,7 +108,6 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     jobq__pgsql_add_int(args, commit->wake_at_ms); /* when the coordinator must next run */
     jobq__pgsql_add_int(args, commit->flags);      /* JOBQ_QUEUE_*, such as "has a limit" */
     jobq__pgsql_add_writes(args, commit->writes, commit->write_count);
-    /* The journal events to delete, and the messages to append to the journal. */
     jobq__pgsql_add_deleted_entries(args, commit);
     jobq__pgsql_add_array(args, PG_BYTEA, commit->message_count);
     for (size_t i = 0; i < commit->message_count; i++)

@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds the rules (pauses and limits) that apply to a job because of its name, tags or arguments.
- * jobq__shared_rules is the queue's list of rules.
  *
- * A "selector" is a job name, tag or argument that has a rule. Its id is a hash of 7 characters,
- * and a set of selectors is the concatenation of their sorted ids. If the name SendMail has a rate
- * limit and the tag "bulk" is paused, a SendMail job with that tag has a set of 14 characters.
+ * Each item in a queue's list of rules (jobq__shared_rules) has a `kind` and a `subject`, which say
+ * what jobs it selects. That pair is a "selector", and is identified by a hash of 7 characters:
  *
- * Jobs wait for their limits by group, a label from the push such as "tenant-7". Within a group,
- * the jobs with the same set wait together in a "lane", so that paused bulk mail does not hold up
- * the tenant's other jobs. The lane's name contains the set. When a job ends, its lane thus tells
- * which limits it was using.
+ *     kind            subject    rule            selector id (made up)
+ *     JOBQ__BY_NAME   SendMail   10 per second   AAAAAAA
+ *     JOBQ__BY_TAG    bulk       paused          BBBBBBB
+ *
+ * A set of selectors is the concatenation of their sorted ids. Jobs wait for their limits in lists
+ * called "lanes". A job's lane is named after the group that it was pushed with, and the set that
+ * matches it. In the group "tenant-7", with | for JOBQ_LANE_SEPARATOR:
+ *
+ *     job                     lane
+ *     Resize                  tenant-7
+ *     SendMail                tenant-7|AAAAAAA
+ *     SendMail, tagged bulk   tenant-7|AAAAAAABBBBBBB
+ *
+ * Paused bulk mail thus does not hold up the tenant's other jobs. When a job ends, the name of its
+ * lane tells which limits it was using.
  *
  * The transaction `txn` provides the current time, owns the returned strings and records errors.
  */

@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * The supervisor (supervisor.h) runs one worker process for each configured pool. This file starts
- * such a process, reads the lines in which it reports its state, and passes signals on to it.
+ * such a process and talks to it over a socket pair (channel.h). For example:
  *
- * Signals are sent as bytes over a socket, because a real signal could kill an application that is
- * still loading. channel.h defines the protocol, and channel.c is the worker's side.
+ * 1. The supervisor starts the process for the pool "mail", which loads the application.
+ * 2. The worker sends the line "report 1 2 40". 1 is its state (JOBQ__REPORT_STARTED). 2 and 40 are
+ *    counters from the store, which identify the last restart request that it has seen. The pool's
+ *    next process inherits them, so that it does not restart for the same request.
+ * 3. To stop the worker, the supervisor writes the number of SIGTERM to the socket, and wakes the
+ *    worker with a harmless SIGCHLD.
+ *
+ * Signals travel as bytes because a real one could kill an application that is still loading.
  */
 #include "worker/pools/subprocess.h"
 
@@ -40,8 +46,7 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool pau
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     process->fd = ends[0];
-    /* This environment variable tells the process its socket, its parent, the restart requests that
-     * the pool's previous process has obeyed, the stable part of its worker id, and its pool. */
+    /* An environment variable for the new process. `instance` becomes part of its worker id. */
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
                  ends[1], (int)getpid(), (long long)process->seen_restarts.generation,
                  (long long)process->seen_restarts.control_version, (unsigned)process->instance,
@@ -67,8 +72,7 @@ static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
     return true;
 }
 
-/* Parses "FLAGS GENERATION CONTROL_VERSION". The flags (JOBQ__REPORT_*) are the worker's state. The
- * two counters identify the last restart request that the worker has seen. */
+/* Parses the three numbers of a line such as "report 1 2 40". */
 static void read_report(jobq__subprocess *process, char *text)
 {
     process->flags = strtoll(text, &text, 10);

@@ -2,15 +2,19 @@
  *
  * Notices and reads an operator's requests to pause, restart or stop the worker, or to cancel jobs.
  *
- * 1. Each request increments a counter in the store, the "control version".
- * 2. The store returns that version with every fetch and lease renewal, so noticing a request
- *    usually costs no extra call. jobq__control_record_version keeps it as seen_version.
- * 3. If that differs from applied_version, the worker's loop calls jobq__control_read, which reads
- *    the requests and passes them to restart_check.c, pause_state.c and cancellation.c.
+ * Each request increments a counter in the store, the "control version". The store returns it with
+ * every fetch and lease renewal, so noticing a request usually costs no extra call. The worker
+ * keeps three copies of it. After a request has raised it from 7 to 8:
  *
- * Cancel requests are read with a separate call, and so have their own cancels_version. The loop
- * chooses its next action from scheduler->input. Each store call first extends the watchdog, which
- * would otherwise take a slow call for a hung process.
+ *                                            seen_version   applied_version   cancels_version
+ *     1. a fetch returns the version         8              7                 7
+ *     2. pauses, restarts, stops are read    8              8                 7
+ *     3. cancel requests are read            8              8                 8
+ *
+ * The worker's loop calls jobq__control_read for steps 2 and 3. While a handler blocks that loop,
+ * jobq__control_poll_cancellations does step 3 alone, which is why it has its own copy.
+ *
+ * Each store call first extends the watchdog, so that the process is not killed as hung.
  */
 #include "worker/scheduler/control.h"
 
@@ -67,8 +71,8 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
     return at_ms > 0 && scheduler->now_ms >= at_ms;
 }
 
-/* Tells the loop when to read known changes, and when to ask for the version if no other call has
- * returned it by then. A time of 0 means that there is no need. */
+/* Sets two timers in scheduler->input, from which the loop chooses its next action: when to read
+ * new requests, and when to ask for the version if no other call has returned it. 0 means never. */
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
     /* A paused worker does not run `failed` callbacks ("hooks") either. */
@@ -101,9 +105,9 @@ void jobq__control_end_expired_pauses(jobq__scheduler *scheduler)
         apply_pauses(scheduler);
 }
 
-/* The reply shows only restart requests for all workers. Finding the latest "targeted" one, which
- * names this worker or one of its queues, takes a query. Its result is cached until the control
- * version changes. */
+/* `reply`, from fetch_requests, shows only the restart requests for all workers. A "targeted" one
+ * names this worker or one of its queues. Finding it takes another query, whose result is cached
+ * until the control version changes. */
 static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control *reply)
 {
     jobq__control *control = scheduler->control;
@@ -175,6 +179,7 @@ int jobq__control_read(jobq__scheduler *scheduler)
     if (reply.now_ms)
         jobq__scheduler_set_clock(scheduler, reply.now_ms);
     jobq__control_record_version(scheduler, reply.control_version);
+    /* Only a read that finds a new request delays the next by MIN_READ_INTERVAL_MS. */
     if (control->applied_version >= 0 && control->applied_version != reply.control_version)
         control->last_change_read_ms = scheduler->now_ms;
     control->applied_version = reply.control_version;

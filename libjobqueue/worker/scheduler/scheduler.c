@@ -1,13 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Performs the actions that policy.c has chosen for one iteration of the worker's loop
- * (scheduler.h), by calling the module for each. The entry point is jobq__scheduler_execute.
+ * Executes one iteration of the worker's loop (scheduler.h). policy.c has chosen what to do by
+ * setting fields of a jobq__actions. jobq__scheduler_execute, at the end, does it in this order:
  *
- * The main action is the "exchange", one store call that settles (acknowledges) ended jobs and
- * fetches new ones. Others send a heartbeat, begin a shutdown, or run a "round" of the coordinator,
- * which applies limits, fires schedules and advances batches.
+ *     stop_reason     begin a graceful shutdown
+ *     requeue         give back the jobs that were fetched but not started
+ *     renew           send a heartbeat, which renews the worker's lease
+ *     control         read an operator's pause, restart and cancel requests
+ *     maintain        make due jobs ready, and requeue those of dead workers
+ *     coordinate      run "rounds" of the coordinator, which applies limits, fires schedules and
+ *                     advances batches
+ *     exchange        settle (acknowledge) ended jobs and fetch new ones, in one store call
+ *     flush_metrics   write the buffered metrics
+ *     give_up         discard the outcomes that could not be stored before the lease expired
  *
- * "Hooks" are the internal jobs that run the `failed` callbacks of dead jobs.
+ * A busy worker usually needs only `exchange`. If a store call fails, the worker backs off
+ * (outage.c), and skips the remaining calls.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -60,13 +68,13 @@ static void warn_about_eviction(jobq__scheduler *scheduler)
                              report.findings->advice);
 }
 
-/* Sends the worker's heartbeat, the first of which registers the worker. The heartbeat also serves
- * as the timer for polling the queues that are not fetched from regularly. */
+/* Sends a heartbeat. The first one registers the worker in the store. Heartbeats are regular, so
+ * they also trigger two polls. */
 static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
 {
     const bool was_registered = scheduler->registered;
 
-    /* Each successful heartbeat, except the one that registers, requests a fetch of hooks. */
+    /* Poll for "hooks", the internal jobs that run the `failed` callbacks of dead jobs. */
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.should_fetch |= was_registered;
     /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
@@ -91,12 +99,11 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
     if (jobq__control_is_due(scheduler) && !jobq__outage_is_backing_off(scheduler))
         jobq__control_read(scheduler);
-    /* The exchange may have revealed or created work for the coordinator. */
+    /* The exchange may have made a round due, but starting the fetched jobs can be more urgent. */
     if (!jobq__rounds_yields_to_jobs(scheduler) && !jobq__outage_is_backing_off(scheduler))
         jobq__rounds_run_due(scheduler);
 }
 
-/* Makes the selected store calls. Each one may fail and start a backoff, which skips the rest. */
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
@@ -168,7 +175,7 @@ void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *ac
     call_store(scheduler, actions, want_rescued);
     if (jobq__scheduler_is_connected(scheduler))
         jobq__long_wait_tick(scheduler); /* reports queues whose jobs have waited too long */
-    if (actions->give_up) { /* the outcomes could not be stored before the lease expired */
+    if (actions->give_up) {
         apply_stop(scheduler, actions);
         jobq__settlement_abandon_all(scheduler);
     }

@@ -17,8 +17,16 @@ use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 /**
  * Implements Steps::signal(): sends a named value to a message whose handler waits for it with Steps::waitFor().
  *
- * An application can have several stores (databases with jobs), and a message's id does not tell which one has it. Each
- * store is therefore tried in turn.
+ * The message is a job in a store (a database), which one or more transports use. Its id does not tell which store, so
+ * they are tried in turn. A store's answer depends on whether the signal has an idempotency key:
+ *
+ *     the job is         without a key     with a key
+ *     unfinished         true (accepted)   true (accepted)
+ *     dead               false             false
+ *     done or not here   throws NotFound   false
+ *
+ * A "deferred" store is one whose signals are held back until Doctrine commits. Inside a transaction, its answer comes
+ * too late for the caller, so such stores are tried last.
  *
  * @internal
  */
@@ -47,12 +55,9 @@ final class SignalSender
 
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
 
-        // Some transports hold back what they send until Doctrine commits. Those come last, because their answer may
-        // not be known yet.
         [$immediate, $deferred] = self::partitionStores($transports);
         $outcome = self::sendUntilAccepted($immediate, $send);
-        // $outcome is true if the signal was accepted. Without a key, false means that the message has ended, and an
-        // exception that it was not found. With a key, false can mean either, so the search must go on.
+        // Only without a key does false prove that the job was found (see the table above).
         $mayBeElsewhere = $key === null ? $outcome instanceof \Exception : $outcome !== true;
         if ($deferred && $mayBeElsewhere) {
             return $this->sendAfterCommit($deferred, $send);

@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: MIT
 """Runs a durable step that calls a function: job.step("charge", charge, undo=refund).
 
-1. Step._begin() asks the C library what earlier runs of the job have stored for the step.
-2. execute() calls charge() if the step is unfinished, or refund() if the job's steps are being
-   undone (see jobqueue/steps.py). It stores what happened.
-3. Step._result_of() returns the stored result, or raises the stored failure.
+A job's handler can run many times, always from the top. The C library stores each step's outcome,
+so that a finished step is not repeated. Job.step() (jobqueue/steps.py) creates a Step, and calls:
 
-The library answers 1 and 2 with an Outcome. Its state is "running" or "undo" if that function must
-be called, and "done" or "failed" once the step has ended.
+    step._result_of(execute(step, step._begin()))
+
+_begin() asks the library for the step's Outcome so far, whose state decides what happens:
+
+    "running"   The step is unfinished. execute() calls charge(), and stores its result or error.
+    "undo"      The job is being rolled back. execute() calls refund() instead.
+    "done"      Nothing is called. _result_of() returns the stored result.
+    "failed"    Nothing is called. _result_of() raises the stored error.
+
+If the job must wait, as for the step's next try, Suspended is raised and ends this run.
 
 Storing is a blocking call. The functions named "prepare" therefore return it as a function, which
 sync code calls directly and async code runs in a thread.
@@ -137,14 +143,14 @@ class Step(Generic[C]):
         if begun.state == "undo":
             self._is_undoing = True
         function = self._function_or_undo()
-        # function.cursor converts the cursor. It is set only if the function takes this Step as a
-        # parameter, without which it cannot read these attributes.
+        # function.cursor is the converter for cursors. A function that does not receive this Step
+        # has none, and needs neither attribute.
         if conversion := function.cursor:
             self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
 
-        # The function may not begin steps. enclosing_step enforces that, and its asyncio tasks need
-        # no tracking as parallel branches of the handler.
+        # Steps cannot be nested, which check_may_begin() enforces through enclosing_step. The
+        # function's asyncio tasks thus run no steps, and need no tracking (_branches.py).
         step_token = enclosing_step.set(self)
         branch_token = current_branch.set(None)
         try:
@@ -164,9 +170,11 @@ class Step(Generic[C]):
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
         if outcome.state == "done":
             if outcome.error_message:  # the function succeeded, but its result was not stored
+                # Later steps of this run raise too, so that none compensates for a success.
                 Run.of(self._job).unstored_result_message = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
+        # If the same asyncio task goes on to another step, it must have caught this failure.
         Run.of(self._job).branches.note_failure(outcome.handle)
         raise stored_failure(self.name, outcome)
 

@@ -1,8 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Reads everything about a job, for the dashboard and the command line. find_job, at the end, looks
--- up one job, and the listings (list.sql) return the same columns. ../schema/job.sql describes the
--- stored ones. `seq` is the job's primary key.
+-- up one job, and the listings (list.sql) return the same columns.
+--
+-- Most columns come straight from jobqueue_job (../schema/job.sql), whose primary key is `seq`. Its
+-- `state` only says whether the job is unfinished (LIVE). A worker takes a job by adding a row to
+-- jobqueue_reserved, which is valid as long as the worker renews its lease:
+--
+--   job.state    reservation   worker's lease   reported state
+--   LIVE         yes           valid            RESERVED
+--   LIVE         yes           expired          READY
+--   LIVE         no                             READY, DELAYED or BLOCKED (by a limit)
+--   DONE, DEAD                                  DONE, DEAD
 --
 -- The caller can ask for less. :keys_only leaves out the options, payload, error, history and
 -- result. :omits_large leaves out a large payload or result.
@@ -10,8 +19,8 @@
 -- Names in braces are constants, or fragments (macros) from this file and common.sql.
 
 -- fragment: join_queue_reservation_and_worker
--- Joins these three to `job`. `reservation` is NULL unless the job is reserved. `worker` is also
--- NULL if its lease has expired, which is_alive decides from the machine's :boot id and :uptime.
+-- `worker` is NULL if its lease has expired. Leases are measured in the machine's :uptime, so they
+-- are valid only during the same :boot.
 CROSS JOIN jobqueue_queue queue ON queue.id = job.queue
 LEFT JOIN jobqueue_reserved reservation ON reservation.seq = job.seq AND job.state = {LIVE}
 LEFT JOIN jobqueue_worker worker ON worker.key = reservation.worker AND {is_alive(worker)}
@@ -21,7 +30,7 @@ LEFT JOIN jobqueue_worker worker ON worker.key = reservation.worker AND {is_aliv
 max(0, min(CAST({number} AS INTEGER), {MAX_COUNTER}))
 
 -- fragment: current_delivery
--- The stored counts of deliveries grow only when a reservation ends, so this is added to them.
+-- 1 for a reserved job. The stored counters include a delivery only once its reservation has ended.
 CASE WHEN reservation.seq IS NULL THEN 0 ELSE 1 END
 
 -- fragment: is_detail_needed
@@ -72,7 +81,7 @@ CASE WHEN NOT :keys_only AND NOT {is_omitted(job.body)} THEN job.body END AS pay
 CASE WHEN {is_detail_needed} THEN (
     SELECT error FROM jobqueue_error WHERE seq = job.seq
 ) END AS error,
-CASE WHEN {is_detail_needed} THEN job.seq END AS history_key, -- for a second query, get_history
+CASE WHEN {is_detail_needed} THEN job.seq END AS history_key, -- get_history reads the attempts
 CASE WHEN {is_detail_needed} THEN (
     -- Until the job is done, this is its progress, which is never omitted.
     SELECT result
