@@ -3,6 +3,15 @@
  * Decides when the jobs of a worker whose lease has expired may be rescued (requeued). The lease
  * may have expired only because the store was down. This process therefore waits until it has been
  * in contact with the store for a grace period, in which a healthy worker renews its lease.
+ *
+ * Suppose that this process connects, and finds that the 30 s leases of A and B have expired:
+ *
+ *     time   event                    decision of jobq__rescue_check
+ *      0 s   the first contact        deferred, with wait_ms = 10000
+ *      3 s   A renews its lease       deferred because of B, with wait_ms = 7000
+ *     10 s   the grace period ends    allowed, so the caller rescues the jobs of B
+ *
+ * One decision covers all workers, so a single worker in its grace period defers every rescue.
  */
 #include "core/rescue.h"
 
@@ -23,7 +32,8 @@ void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
     rescue->last_contact_ms = now_ms;
 }
 
-/* A failed call is evidence of an outage, so nothing is rescued for a whole lease. */
+/* A failed call is evidence of an outage, so rescues are suspended for a whole lease. Meanwhile the
+ * decision is neither `allowed` nor `deferred`, as there is no point in checking again soon. */
 void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
 {
     rescue->last_contact_ms = 0;

@@ -3,14 +3,24 @@
  * Iterates over the jobs that match a filter (jobqueue/filter.h), for listings and for "actions"
  * (retrying, cancelling, deleting or moving by filter).
  *
- * A store lists jobs by state and queue, so a scan is three nested loops: over "stages" (one per
- * state), over the queues in the order of their names, and over pages. It can stop anywhere, for
- * example when its time budget is used up, and continue in a later call. Start reading at
- * jobq_scan_next, which either tests the next job of the page or advances to another page.
+ * A scan is three nested loops: over "stages", over the queues by name, and over the store's pages.
+ * scan->position holds the loop variables. An unfiltered listing has these stages:
+ *
+ *     state                               source      iterates_queues
+ *     dead                                JOBS        no, one list covers all queues
+ *     reserved, ready, blocked, delayed   JOBS        yes, in a stage for each state
+ *     done                                SUMMARIES   no
+ *     done                                JOBS        yes
  *
  * A done job normally leaves only a "summary" in the history (history.h). With the option keep_done
- * or track, the job itself is also "retained". The summaries have a stage of their own, and the
- * retained jobs follow in the last stage, which skips those that were returned as summaries.
+ * or track, the job itself is also "retained". The last stage skips the retained jobs that were
+ * returned as summaries. A filter for retrying jobs replaces the ready, blocked and delayed stages
+ * with one whose source is RETRYING.
+ *
+ * A scan can stop anywhere, as when its time budget is used up, and return its position as a cursor
+ * for a later scan. "2,mail,X" means stage 2 and the queue "mail", after the store's own cursor X.
+ *
+ * Start reading at jobq_scan_next, which either tests the page's next job or gets another page.
  */
 #include "api/admin/scan.h"
 

@@ -2,12 +2,21 @@
  *
  * Retries or deletes the dead jobs of a flow, and deletes a finished flow (start reading at
  * jobq__flow_update). A flow is a chain, batch or graph of jobs, its "members", and may have
- * callback jobs (then, catch, finally). Its state and counters are in a "summary" record, which is
- * stored with its "home" queue.
+ * callback jobs (then, catch, finally).
  *
- * Flows change asynchronously: events are appended to a queue's event log, and workers apply them
- * later. The functions here also apply them (jobq__coordinator_catch_up), so that their effect is
- * visible when they return, even if no worker is running.
+ * Its records are in the key-value map of one queue, its "home", and `txn` is a transaction on that
+ * map. If member A of flow F has failed permanently and B was cancelled, both are dead:
+ *
+ *     key               value
+ *     summary of F      the flow's state and counters
+ *     dead job of F: A  ""
+ *     dead job of F: B  "c", for cancelled
+ *
+ * The ids of the dead jobs are read from these keys. A deletion affects A and B, a retry only A.
+ *
+ * Changing a job does not update the records. It logs an event in the job's queue, which a worker
+ * applies later. jobq__coordinator_catch_up applies the events now, so that the operator sees the
+ * effect even if no worker is running.
  */
 
 #include "api/flows/flows.h"
@@ -18,16 +27,15 @@
 
 enum { DEAD_PAGE = 500 };
 
-/* Retries or deletes the dead (permanently failed) jobs of one flow, page by page. The flow has a
- * key for each of them, which consists of a common prefix and the job's id. */
+/* Retries or deletes the dead jobs of one flow, page by page. */
 typedef struct {
     /* The request. */
     jobq__store *store;
     jobq_slice flow_id, home;
     jobq_update_params update;  /* the action, without job ids */
-    jobq__page_updater updater; /* the caller's substitute for jobq__store_update_jobs, or NULL */
+    jobq__page_updater updater; /* if set, it applies the action, and may refuse some jobs */
     void *context;              /* for the updater */
-    bool callbacks_only;        /* a cancelled or abandoned flow retries no members */
+    bool callbacks_only;        /* for retrying a flow whose members must no longer run */
 
     /* The progress. */
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
@@ -160,8 +168,8 @@ static void expire_flow(jobq__txn *txn, void *user_data)
 
 /* Deletes a finished flow. Returns 1, 0 if the flow has to stay, or an error code.
  *
- * The kind is unknown if the summary is unreadable, or is the placeholder that cancel.c stores for
- * an unreadable one. Workers need that placeholder to skip the members still in the queues. */
+ * JOBQ_FLOW_UNKNOWN means that the summary is unreadable, or that cancel.c has replaced such a
+ * summary with a placeholder. Workers need that to skip the members still in the queues. */
 static int delete_flow(dead_job_iterator *iterator, const jobq_flow_status *status)
 {
     int rc = 0;
@@ -201,6 +209,7 @@ int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params u
         return rc;
 
     iterator.home = jobq__slice_text(status.queue);
+    /* A flow is abandoned if its producer never finished storing its members. */
     iterator.callbacks_only =
         update.action == JOBQ_UPDATE_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);

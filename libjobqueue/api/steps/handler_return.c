@@ -1,12 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job from succeeding if its handler has bypassed a step that may still have to be undone.
- * That happens when a retry takes another branch, or a deployment changes the handler.
+ * Checks, when a handler returns, that it leaves no step behind that may have to be undone.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge. An undo is "pending" while it may still have to run. job->undo_run is set if
- * the handler was called only to replay its stored steps up to the next undo.
+ * A step is a named part of a handler whose outcome is stored. Later runs of the job "replay" it:
+ * they get that outcome without doing the work again. A step can have an "undo", a function that
+ * reverses it. If the job gives up, it is rolled back, with one "undo run" of the handler per undo:
+ *
+ *     run           step "reserve"   step "charge"   step "ship"   pending undos afterwards
+ *     1, ordinary   runs             runs            gives up      reserve, charge
+ *     2, undo run   is replayed      is undone                     reserve
+ *     3, undo run   is undone                                      none, so the job is dead
+ *
+ * An undo is code in the handler, so it can run only if the handler reaches its step. After a
+ * deployment, or on another branch, the handler may return without reaching "charge". The job must
+ * then fail, or it would succeed with a charge that its handler knows nothing of.
+ *
+ * The entry point is jobq__undo_check_return, at the end.
  */
 #include "api/steps/handler_return.h"
 
@@ -19,13 +28,12 @@ static void end_with_message(jobq_job *job, uint8_t reason, const char *message)
                             (jobq__job_error){.message = jobq__slice_text(message)});
 }
 
-/* Called if the handler has returned without beginning a step (replaying one does not count) or
- * running an undo. A deployment may have changed the handler since its steps were stored. The job
- * becomes dead in three cases:
+/* Handles an undo run that has reached no undo, or an ordinary run that has reached no step. The
+ * job becomes dead in three cases:
  *
- * 1. The replay met a step that has no stored outcome, and never got to the step to undo.
- * 2. Undos are pending, but the handler no longer reaches their steps, so they can never run.
- * 3. The job is being undone and no undo is left. It ends with its original error. */
+ * 1. The undo run met a step that it could not replay, such as a new one before "charge".
+ * 2. Undos are pending, but the handler no longer reaches their steps.
+ * 3. The undo run had nothing left to undo. The job ends with its original error. */
 static int handle_return_without_steps(jobq_job *job)
 {
     const struct jobq__undo_run *undo_run = job->undo_run;
@@ -51,9 +59,7 @@ static int handle_return_without_steps(jobq_job *job)
     return 0;
 }
 
-/* Fails the job if an earlier run began a step with an undo, and this run has taken a path without
- * that step. If the first try ran "charge" and the second bypasses it, for example, the job would
- * otherwise succeed with a charge that its handler knows nothing of.
+/* Fails the job if an earlier run has left a pending undo whose step this run has not reached.
  *
  * `verb` says what the handler has just done: "returned", or "committed" its steps, which drops
  * their undos. Returns 1 if the job was failed, 0 if not, or an error code. */
@@ -74,9 +80,9 @@ int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
     return 1;
 }
 
-/* Called if the handler has returned from an ordinary run with steps. A step whose exception the
- * handler has caught may have done part of its work. If it has an undo, the job runs again to call
- * that undo. Returns a negative value on error. */
+/* Handles an ordinary run that has reached a step. If "charge" threw and the handler caught the
+ * exception, the step may have done part of its work, so the job runs again to undo it. Returns a
+ * negative value on error. */
 static int handle_return_after_steps(jobq_job *job)
 {
     const int rc = jobq__undo_fail_if_unreached(job, "returned");
@@ -86,6 +92,7 @@ static int handle_return_after_steps(jobq_job *job)
 
 int jobq__undo_check_return(jobq_job *job)
 {
+    /* An undo run never sets began_step. */
     return job->cause.began_step ? handle_return_after_steps(job)
                                  : handle_return_without_steps(job);
 }

@@ -3,10 +3,17 @@
  * A worker's main store call, the exchange. One transaction settles the worker's finished jobs
  * (stores their outcomes) and reserves its next jobs.
  *
- * The fast path does this with one compound statement (fast_path.c). If that cannot handle the
- * case, the slow path uses separate statements (slow_path.c). Both first try to settle many
- * jobs at once. If that matches too few rows (a mismatch), for example because a lease was lost,
- * the transaction is rolled back and the jobs are settled one by one.
+ * There are three ways to do this, from the cheapest to the most general:
+ *
+ * 1. The fast path is one compound statement for up to FAST_PATH_MAX_JOBS jobs (fast_path.c). It
+ *    "declines" unusual cases, such as an expired lease, which go to 2.
+ * 2. The slow path uses separate statements, each of which settles many jobs (slow_path.c).
+ * 3. With one_by_one, the slow path settles each job separately. This follows a "mismatch": 1 or 2
+ *    has rolled back because it could settle only 9 of 10 jobs, say, as the worker had lost one.
+ *
+ * An application's transaction may hold the lock on a finished job's row. If the caller asks not to
+ * wait for that (settles_without_lock_wait), the exchange fails at once and sets found_lock. The
+ * caller then settles the other jobs without the locked one.
  *
  * Both paths append the reserved jobs to exchange->out. They also fill `status` (mysql_status) with
  * the server's time, the worker's record, and whether jobs are ready or due.
@@ -18,7 +25,7 @@
 typedef struct {
     jobq_exchange *exchange;
     jobq__sql_batch_end start; /* the end of exchange->out before this exchange */
-    bool one_by_one;           /* a multi-row statement missed a job, so settle each separately */
+    bool one_by_one;           /* set after a mismatch, and kept for further tries */
 } exchange_call;
 
 static bool has_reserved_jobs(const exchange_call *call)
@@ -165,8 +172,7 @@ static int run_exchange(mysql_store *store, void *context)
         rc = detect_locked_jobs(store, call, &status);
     if (rc == 0)
         report_status(exchange, &status);
-    /* Do not retry if the outcomes are already committed, or if a job is locked. In the second case
-     * the caller settles the other jobs without the locked one. */
+    /* Another try would repeat committed outcomes, or meet the same lock. */
     if (exchange->settled || exchange->found_lock)
         store->should_retry = false;
     return rc;

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waking one of many idle workers.
+ * Lets one of many idle workers fetch a new job, and another take over if that one is dead or busy.
  *
- * Every listener (an idle worker that has registered for the queue) receives a wakeup, a
- * notification with the payload "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE". The chosen listener
- * fetches at once, and that call broadcasts an acknowledgement. The others start timers of random
- * length, which the acknowledgement cancels. If the chosen worker is dead or busy, the listener
- * with the shortest timer fetches and acknowledges instead.
+ * NOTIFY reaches every idle worker, or "listener". To keep them from all fetching, a push chooses
+ * one by its listener key, and sends a "wakeup": "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE". The
+ * transaction id only tells wakeups apart. With the listeners 7, 8 and 9:
+ *
+ * 1. Each receives "7 5012 3 mail", and keeps it in store->wakeups with a timer. The timer of 7 is
+ *    due at once. The others are random, say 24 ms for 8 and 31 ms for 9.
+ * 2. Listener 7 fetches. That call broadcasts the same payload as an acknowledgement.
+ * 3. Listeners 8 and 9 receive the acknowledgement, and cancel their timers.
+ *
+ * If 7 does not react, 8 fetches and acknowledges after 24 ms.
  */
 #include <stdlib.h>
 #include <string.h>

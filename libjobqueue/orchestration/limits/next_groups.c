@@ -2,28 +2,32 @@
  *
  * Finds the groups of jobs whose turn is next, without reading all groups of the queue.
  *
- * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
- * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
- * each of which is one transaction (`txn`) on the queue's key-value map. round->demand is how
- * many jobs the worker wants.
+ * Jobs under a concurrency or rate limit wait in groups, such as one per customer. A worker that
+ * wants round->demand jobs runs a "round", a transaction that "admits" jobs (makes them ready). The
+ * group with the lowest turn goes first, so the store indexes the groups by turn:
  *
- * Groups take turns, and two kinds of stored index list them in that order:
+ *     index                 keys (turn, group)          has the groups that
+ *     runnable              10 ann, 20 bob, 40 cy, ...  could start a job
+ *     wait list of Export   15 dee, 30 eve, 50 flo      wait for the limit on Export jobs
  *
- * - The "runnable" index has the groups that could start a job.
- * - A "wait list" has the groups whose jobs wait for the same limit on a job name, tag or
- *   argument (a "selector"), such as "one Export at a time". Such jobs wait in a separate line
- *   of their group, a "lane" (lanes.h).
+ * A job name, tag or argument that has a limit, here Export, is a "selector". queue->lanes has the
+ * wait lists, and knows each selector's "room": how many more jobs its limit allows.
  *
- * A round reads about one key per wanted job. If the last round found that the first groups
- * could not run, it has asked for queue->lookahead more. To prefetch is to add keys to the next
- * read.
+ * A round reads about one key per job that it can admit, in two round trips. To prefetch is to add
+ * keys to the next of these. With a demand of 2, and room for one Export:
+ *
+ * 1. It reads ann and bob, together with the queue's state.
+ * 2. That state shows that Export has room, so it reads dee, and eve as an extra key.
+ *
+ * If the previous round has met jobs that could not start, step 2 reads queue->lookahead more keys
+ * of each index, to get past them.
  */
 #include "orchestration/limits/next_groups.h"
 
 /* The most keys that a round reads from the runnable index, and likewise from all wait lists. */
 enum { MAX_NEXT_GROUPS = 250 };
 
-/* Requests the first runnable keys, before the queue's state and its lookahead are known. */
+/* Step 1. The queue's limits and lookahead are not known yet. */
 void jobq__next_groups_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
 {
     const size_t limit = round->demand < MAX_NEXT_GROUPS ? round->demand : MAX_NEXT_GROUPS;
@@ -33,17 +37,14 @@ void jobq__next_groups_prefetch(const jobq__round *round, jobq_kv_range *next_gr
         jobq__txn_prefetch_range(round->txn, next_groups);
 }
 
-/* Whether a wait list's jobs could be admitted: the limits of their selectors allow another job
- * (they have "room"), and their priority is high enough. */
+/* Whether the list's selectors have room, and its jobs have a high enough priority. */
 static bool is_worth_reading(const jobq__round *round, jobq__queue_state *queue,
                              const jobq__wait_list *list)
 {
     return jobq__condition_holds(&queue->lanes, list->condition, round->min_priority);
 }
 
-/* Prefetches the first keys of each wait list that is worth reading: about one per job that could
- * be admitted from it, plus the lookahead. No list gets much more than an equal share of
- * MAX_NEXT_GROUPS. */
+/* The lists that are worth reading get equal shares of MAX_NEXT_GROUPS as their upper bounds. */
 static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *queue, int64_t demand)
 {
     jobq__queue_lanes *lanes = &queue->lanes;
@@ -59,8 +60,8 @@ static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *que
 
         if (!is_worth_reading(round, queue, list))
             continue;
-        /* A round cannot serve groups beyond the last key that it has read. One extra key shows how
-         * long other groups can be served before this list has its next turn. */
+        /* The extra key tells the round how far it can go without overtaking an unread group.
+         * If dee leaves the room unused, eve's turn of 30 shows that bob, at 20, is next. */
         list->page = jobq__wait_list_range(
             round->txn, list, 1 + (size_t)jobq__min(wanted, MAX_NEXT_GROUPS / list_count));
         jobq__txn_prefetch_range(round->txn, &list->page);
@@ -68,7 +69,7 @@ static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *que
     }
 }
 
-/* Reads the wait lists, and reads the runnable index again if the prefetched keys are too few. */
+/* Step 2. It reads the runnable index again if step 1 has read too few keys. */
 void jobq__next_groups_read(const jobq__round *round, jobq__queue_state *queue,
                             jobq_kv_range *next_groups)
 {

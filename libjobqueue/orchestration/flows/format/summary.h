@@ -2,8 +2,17 @@
  *
  * The "summary" is the main record of a flow (a chain, batch or graph of jobs, its "members").
  * It has the flow's state and counters, like a row of Laravel's job_batches table. Callbacks
- * such as `catch` run as jobs too. The producer stores a large flow in several transactions
- * ("chunks").
+ * such as `catch` run as jobs too. For the chain A, B, C:
+ *
+ *     event                  created  started  done  failed  dead
+ *     the chain is stored    3        1        0     0       0     "started" means enqueued
+ *     A succeeds             3        2        1     0       0
+ *     B fails permanently    3        2        1     1       1     the flow is finished
+ *     then B is retried      3        2        1     0       0     it is unfinished again
+ *     or B is deleted        3        2        1     1       0
+ *
+ * The producer stores a large flow in several transactions, or "chunks", and the last one "seals"
+ * it. If that never comes, the flow is "abandoned". An abandoned or cancelled flow is "stopped".
  *
  * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
  * A slice is "absent" if its pointer is NULL.
@@ -59,7 +68,7 @@ typedef struct {
     int64_t triggered_callbacks; /* bit (1 << kind) is set once that callback has become due */
 
     int64_t created_at_ms;
-    int64_t last_chunk_at_ms; /* if no chunk follows for long, an unsealed flow is "abandoned" */
+    int64_t last_chunk_at_ms; /* for detecting an abandoned flow */
     int64_t finished_at_ms;   /* 0 while the flow is unfinished */
     int64_t expires_at_ms;    /* when it is to be deleted; 0 = not scheduled */
     int64_t changed_at_ms;    /* when advance.c last stored the summary; 0 = never */
@@ -72,8 +81,8 @@ typedef struct {
     int64_t result_bytes;  /* the size of those results and errors so far */
     int64_t generation;    /* how often the parent has reopened the flow */
     int64_t dead_to_retry; /* after a reopening: dead members that have yet to be retried */
-    /* Those in `dead` that were cancelled, other than by a withdrawal. A reopening leaves them
-     * dead. They are counted even if the flow has no parent. */
+    /* How many of the dead jobs were cancelled on purpose, and not by a withdrawal. A reopening
+     * does not retry them. This is counted even if the flow has no parent. */
     int64_t cancelled;
 } jobq__flow_summary;
 

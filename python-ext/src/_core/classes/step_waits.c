@@ -3,12 +3,19 @@
  * The native methods with which a handler sleeps, waits for a signal (a named value that is sent to
  * the job), or calls child jobs. jobqueue/steps.py wraps them.
  *
- * Each suspends the job: its run ends, and the handler starts again when the wait is over. The wait
- * is stored as a named step, so the same call then returns its outcome. A call of child jobs can
- * have an undo, a function that reverses it if the job fails.
+ * None of them blocks for the wait. The handler's run ends, and it starts again from the top when
+ * the wait is over. The wait is stored under its name as a "step", and each run gets a jobq_step
+ * that says how far it is. For job.wait_for("approval"):
  *
- * STEP_CALL(self, step, result, call) makes the library call with the job locked, and sets `result`
- * to `step` as a Python tuple.
+ *     run                             step.state   step.value
+ *     the first                       SUSPENDED
+ *     after the signal has arrived    DONE         the signal's value
+ *
+ * A call of child jobs can have an "undo", a function that reverses it. If the job gives up, its
+ * handler runs again, and the state UNDO tells Python to call that function.
+ *
+ * The methods return the jobq_step as a tuple. STEP_CALL(self, step, result, call) makes the
+ * library call with the job locked, and sets `result` to that tuple.
  */
 #include "classes/step_call.h"
 #include "codec/codec.h"
@@ -87,8 +94,9 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
         core_list_add(&list, core_step_make_tuple(self, &children[i]));
     }
 
-    /* Avoid decoding the children's results twice. The call's step repeats them in `value` or, for
-     * an undo, in `result`. An undo's `value` is its saved progress, which Python needs. */
+    /* `list` already has the children's results, so drop the step's copy instead of decoding it.
+     * That copy is normally step.value. In the state UNDO it is step.result, and step.value is the
+     * undo's saved progress, which Python needs. */
     step.result = (jobq_step_value){0};
     if (step.state != JOBQ_STEP_UNDO) {
         step.value = (jobq_step_value){0};

@@ -1,12 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The part of the compound statement in fast_path.sql that "settles" a worker's jobs: it records
--- that they have completed or started. Four lists have :settle_count elements, one for each job:
+-- that they have completed, or that they have started, which rate limits need to know. Four lists
+-- have :settle_count elements, one for each job:
 --
 --     :seqs     its primary key
 --     :nonces   the random number that identifies its reservation
 --     :ops      OP_DONE or OP_STARTED
 --     :results  its return value, if its batch or chain needs that
+--
+-- Suppose that the jobs A, B and C have completed, and that no limit, batch or chain needs to know.
+-- Such jobs are "plain", so the statement tries delete_plain_jobs before settle_one_by_one:
+--
+--     A  is deleted by delete_plain_jobs, as most jobs are
+--     B  has attachments (saved progress), so it is left for settle_one_by_one
+--     C  now belongs to another worker, so it fails can_settle in both
+--
+-- Because C remains unsettled, the statement rolls back, and the driver uses settle.sql instead.
 --
 -- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
@@ -17,8 +27,7 @@ AND state_or_worker = {worker}
 AND state_or_worker >= {FIRST_WORKER} -- a worker without a record has 0, which is also STATE_READY
 
 -- fragment: delete_plain_jobs(worker)
--- The usual case: all jobs have completed, and no limit, batch or chain needs to know. Jobs with
--- attachments (saved progress) are left for settle_one_by_one.
+-- The lists need not be paired: a job that was reserved again has a new random nonce.
 DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs)
     AND nonce IN (:nonces)

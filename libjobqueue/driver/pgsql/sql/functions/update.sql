@@ -1,10 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- An operator's actions on jobs that are given by id: retry a dead job, delete a job, or run a
--- delayed job now. update.c calls update_jobs(). `seq` is a job's primary key.
+-- delayed job now. update.c calls update_jobs().
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- Each job has a row in `job`, with the primary key `seq` and the state LIVE, DONE or DEAD. A live
+-- job also has an entry in a table that says where it is, such as `delayed` or `ready`. Maintenance
+-- can move that entry even while the row in `job` is locked here.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns one result per id. It is 0 if the action was applied, or with dry_run would have been.
 -- It is ENOTFOUND if the job is missing, is in another state, or has run since the caller read it.
@@ -15,18 +18,20 @@ CREATE OR REPLACE FUNCTION @.update_jobs(
     action bigint,
     -- The states that a job may be in, with one bit per state.
     states bigint,
-    -- Skip the members of chains and batches (`journaled`), and jobs with saved steps or signals
-    -- (attachments). The caller has to prepare their deletion, and then calls again.
+    -- Return EPENDING for a job whose deletion the caller must prepare: one that is in a chain or
+    -- batch (journaled), or has saved steps or signals (has_attachments).
     only_plain boolean,
     dry_run boolean,
     -- A retry discards the saved steps.
     fresh boolean,
-    -- Each job's total number of deliveries (job.fence) when the caller read it.
+    -- Each job's number of deliveries when the caller read it. If that was 3 and job.fence is now
+    -- 4, the job has run again, and is left alone.
     fences bigint[],
     -- An edit of the job that is retried or run, or NULLs.
     new_header bytea, new_body bytea, history_entry bytea
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
+    -- One element per id, which is NULL if the job is missing or a worker has it.
     seqs bigint[] := @.lock_unreserved_jobs(ids);
     now_ms bigint := @.now_ms();
     results int[] := array_fill({ENOTFOUND}, ARRAY[cardinality(ids)]);
@@ -41,7 +46,7 @@ BEGIN
                 WHEN action = {UPDATE_DELETE} THEN 0
                 -- The job's retention has ended.
                 WHEN j.keep_until <= now_ms THEN {ELIMIT}
-                -- It cannot run now, because it waits for another job's unique key.
+                -- It cannot run now, because it is a "successor": it waits for a unique key.
                 WHEN j.state = {LIVE} AND @.is_successor(j.predecessor) THEN {EEXISTS}
                 -- It cannot run now, because its handler waits for something such as a signal.
                 WHEN j.state = {LIVE} AND j.awaited IS NOT NULL THEN {EINVAL}
