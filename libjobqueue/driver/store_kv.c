@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Wraps the driver's operations on a queue's key-value map. Each wrapper enforces the size limits
- * of one call, so that the drivers need not, and checks what the driver has read.
+ * Wraps the driver operations with which the library keeps the state of a queue's limits, schedules
+ * and batches. That state is a key-value map and a "journal" of unprocessed events. For example,
+ * the customer "acme" may run one job at a time, and its other jobs wait in a list, its "lane":
  *
- * The map holds the state of concurrency and rate limits, schedules and batches. The library reads
- * some keys, decides what to do, and then commits its changes. interface/ documents the
- * parameters.
+ *     kv_read     Takes the queue's lock, the "claim". Returns acme's counters from the map, the
+ *                 journal entry "job 7 is done", and the "arrival" of 2 more jobs in acme's lane.
+ *     peek        Returns the first jobs of that lane, in case some of them are paused.
+ *     kv_commit   Atomically writes the counters, moves the paused job 8 to another lane, makes
+ *                 job 9 ready ("admits" it), and releases the claim.
+ *
+ * Each wrapper enforces the size limits of one call, so that the drivers need not. After a read,
+ * jobq__reply_check_* rejects an impossible reply, and jobq__reply_sanitize_* repairs damaged
+ * values. interface/kv.h and interface/admission.h document the parameters.
  */
 #include "driver/store_call.h"
 
@@ -18,9 +25,8 @@ static int check_keys(const jobq_kv *items, size_t count)
     return rc;
 }
 
-/* Reads keys and pending job events: journal entries, such as "job 7 is done", and arrivals, which
- * count the jobs that have begun to wait for a limit. With `claim`, it first locks the queue's
- * data. If another process has that lock, the driver sets `claim_refused` and reads nothing. */
+/* If another process has the claim that this call asks for, the driver sets `claim_refused` and
+ * reads nothing. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -41,8 +47,7 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
     return rc;
 }
 
-/* Reads jobs that wait for a limit. They are kept in lists called "lanes", such as one per
- * customer, and each range names one. A single range without a lane reads ready jobs instead. */
+/* Each range names a lane. A single range without a lane reads ready jobs instead. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek)
 {
     int rc = check_length("queue", peek->queue, 1, QUEUE_MAX_BYTES);
@@ -65,7 +70,7 @@ int jobq__store_peek(jobq__store *store, jobq_peek *peek)
     return rc ? rc : jobq__reply_sanitize_peek(peek);
 }
 
-/* Checks the moves of jobs between lanes. A commit without the lock (`claim`) may have none. */
+/* Only a commit with the claim may move jobs. */
 static int check_moves(const jobq_kv_commit *commit)
 {
     int rc = check_count("moves", commit->move_count, commit->claim ? JOBQ_KV_MAX_KEYS : 0);
@@ -75,8 +80,7 @@ static int check_moves(const jobq_kv_commit *commit)
     return rc;
 }
 
-/* Atomically writes keys, pushes jobs, and admits jobs (makes them ready once their limits
- * allow). */
+/* A commit can also push new jobs, and append `messages` to the journal for a later read. */
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit)
 {
     size_t admitted = 0;

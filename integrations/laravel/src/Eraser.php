@@ -13,11 +13,15 @@ use JobQueue\JobInfo;
  * Laravel's part of an erasure, in which `jobqueue forget` deletes all jobs with one person's data. See "Erase one
  * person's jobs" in doc/operations/runbook.md.
  *
- * The library deletes the jobs in its own store. It calls listEmbedded() to look inside a job's chain, and erase() for
- * the copies that Laravel keeps in failed_jobs and job_batches. Queue's constructor registers both.
+ * The library deletes the jobs in its own store, and calls this class for what only Laravel can read. To erase user 42:
  *
- * Queue is this package's queue driver, and its native() is the library's JobQueue\Queue. An envelope is Laravel's own
- * JSON payload, which the library stores inside the payload of its job.
+ * 1. listEmbedded() looks inside chains. The chain [BuildReport, MailTo(42)] is stored as one job, BuildReport, which
+ *    carries MailTo in its "envelope", Laravel's own JSON payload. A search for the user would miss it.
+ * 2. erase() deletes the copies of the user's jobs that Laravel keeps in failed_jobs and job_batches.
+ * 3. It then tells the operator what remains: failed jobs whose chain matches only in part, unfinished
+ *    batches, and the application's other stores that have matching jobs.
+ *
+ * Queue, this package's queue driver, registers both methods with the library's JobQueue\Queue, its native().
  *
  * @internal
  */
@@ -30,17 +34,16 @@ final class Eraser
     private const PAGE_SIZE = 50;
 
     /**
-     * Only a job with one of these context keys can match through its chain, so other payloads need not be parsed.
-     * JobOptions sets "$origin" on a job that follows another, and "$eraser" on one whose erasure needs Laravel, as
-     * when it carries later jobs. The dollar sign marks a key as internal.
+     * JobOptions puts "$origin" in the context of a job that follows another, and "$eraser" in that of one that carries
+     * later jobs. A job with neither key cannot match through its chain, so its payload need not be parsed.
      */
     private const CHAIN_CONTEXT_KEYS = ['$origin', '$eraser'];
 
     public function __construct(private readonly Queue $driver) {}
 
     /**
-     * Laravel stores the later jobs of a chain inside the current job's payload. This describes each of them as if it
-     * were pushed alone, so that the library can test it against the filter.
+     * Describes each later job of $job's chain as if it were pushed alone, so that the library can test it against the
+     * filter.
      *
      * @return list<array> items for pushMany(): the job's name, its payload and its options
      */
@@ -147,10 +150,7 @@ final class Eraser
         return self::hasMatchingChain($other, $filter, $erased);
     }
 
-    /**
-     * Whether a job of $other matches through another job of its chain. In the chain [BuildReport, MailTo($user)], the
-     * stored job BuildReport carries the user's data, although jobs() does not find it by that user.
-     */
+    /** Whether a job of $other matches through another job of its chain, which the filter of jobs() does not see. */
     private static function hasMatchingChain(Queue $other, ErasureFilter $filter, array $erased): bool
     {
         $after = null;

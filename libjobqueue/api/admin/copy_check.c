@@ -2,9 +2,15 @@
  *
  * The safety checks of "jobqueue copy", which moves all jobs from one store to another.
  *
- * Before the copy, neither store may have workers, and the target must be empty or hold what an
- * interrupted copy has left. Afterwards both stores are counted again, which detects a process that
- * wrote to one of them meanwhile.
+ * Before the copy, neither store may have workers, and the target must be empty. Afterwards both
+ * stores are counted again, which detects a process that wrote to one of them meanwhile.
+ *
+ * A target that is an "unfinished copy" is emptied first, unless that would lose a job:
+ *
+ *     10:00   A copy begins, and writes this time to the target's "marker" key.
+ *     10:01   It is killed. The marker and some copied jobs remain.
+ *     10:02   The application pushes job X to the target.
+ *     10:03   A second copy is refused, because X is newer than the marker and not in the source.
  *
  * jobq__contents counts the jobs by state, and everything else as `records`: key-value (kv) records
  * such as limits and schedules, the journal of unprocessed job events, and `failed` callbacks.
@@ -106,8 +112,7 @@ typedef struct {
     int64_t began_at_ms; /* 0 if the target is not an unfinished copy */
 } earlier_copy;
 
-/* Fails if the application has pushed a job to the target since an interrupted copy, because
- * emptying the target would lose it. Such a job is newer than that copy and not in the source. */
+/* Fails if the target has a job like X in the example at the top. */
 static int check_no_new_jobs_in_page(jobq_batch *page, void *context)
 {
     const earlier_copy *earlier = context;

@@ -13,8 +13,16 @@
  * job would die again, so this file refuses the retry. The operator can instead discard the stored
  * steps from a given one on (--step=reserve), or all of them (--fresh).
  *
- * A step may have an "undo", a function that compensates it, as in a saga. The state of steps and
- * undos is in the job's attachments, which are key-value pairs stored with the job.
+ * The store does not say which step a job died of. This file infers that by comparing the job's
+ * last error with its failed steps, which are among the job's key-value "attachments":
+ *
+ *     step      state     error_where    failed_in_fence
+ *     reserve   done
+ *     charge    failed    Pay.php:40     0
+ *     release   done
+ *
+ * failed_in_fence is the number of the run in which the step failed, or 0 once the failure is
+ * handled. This job's retry is thus refused if its last error is also from Pay.php:40.
  */
 #include "api/admin/retry_steps.h"
 
@@ -24,16 +32,14 @@
 #include "core/job/retry.h"
 #include "util/error.h"
 
-/* failed_in_fence is the number of the run in which the step failed. It is cleared when the handler
- * has caught the failure and gone on to other steps. */
 static bool is_failure_unhandled(const jobq__step_record *step)
 {
     return step->failed_in_fence != 0;
 }
 
-/* Whether the job can have died of a step's stored failure. After a step's last try, the run ends,
- * and the handler gets the exception in the next one. A job that has never been suspended or
- * retried can therefore be ruled out. */
+/* Whether the job can have died of a step's stored failure. That takes two runs: one in which the
+ * step fails for the last time, and one that replays the failure to the handler. Between them, the
+ * job must have been suspended or manually retried. */
 static bool may_have_failed_step(const jobq_record *job)
 {
     /* Both numbers count how often a worker took the job, but a manual retry resets only
@@ -76,9 +82,9 @@ static const char *find_handled_failure(const jobq_kv *attachments, size_t count
     return name;
 }
 
-/* Fails with JOBQ_EINVAL if the job died of a handled failure, as in the example at the top.
- * `undos` has the numbers of its done and pending undos, and the attachments from which they were
- * counted. */
+/* Fails with JOBQ_EINVAL if the job died of a handled failure. An "undo" is a function that
+ * reverses a step. The caller has read all attachments to count the undos, so `undos` also has the
+ * steps. */
 int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
     const jobq_kv *attachments = undos->items; /* all of them, including the steps */

@@ -2,15 +2,24 @@
  *
  * Stores jobs and journal entries (a queue's log of job events) exactly as another store has
  * returned them, when a store is copied. Each takes one call of restore_job.lua or
- * restore_entry.lua, which describe the arguments. All calls share one round trip.
+ * restore_entry.lua. All calls share one round trip.
+ *
+ * jobq__redis_begin_script begins a call, and each jobq__redis_add_* appends an argument. One that
+ * needs encoding is built in store->scratch, which jobq__redis_scratch empties. A job has these:
+ *
+ *     1-9      its state, priority and other numbers (see restore_job.lua)
+ *     10, 11   what was pushed, and its metadata, such as the count of failures
+ *     12       its last error, compressed together with the history of its attempts
+ *     13, 14   its result, and the key of the attachment that it waits for
+ *     15...    its history, if it has no error; then its attachments (step results and signals)
  */
 #include <jobqueue/sys/array.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Builds the field that holds a job's error together with its history (details.c). The
- * encoder expects the outcome of an attempt, so the error is passed as one. */
+/* Builds argument 12. The encoder (details.c) expects the outcome of an attempt, so the error is
+ * passed as one. */
 static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *field_out)
 {
     const jobq_settlement failure = {.error = job->error};
@@ -24,12 +33,10 @@ static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *
 static int add_job(rds_store *store, const jobq_record *job)
 {
     enum { FIXED_ARGS = 14 };
-    /* The history is passed separately only if there is no error to compress it with. */
     const size_t history_count = job->error.p ? 0 : job->history_count;
     const int64_t numbers[] = {job->state,      job->priority,      job->reason,
                                job->died_at_ms, job->keep_until_ms, job->unique_role,
                                job->goes_first, job->was_rescued,   (int64_t)history_count};
-    /* The parts that never change are encoded in the same way as for a push. */
     const jobq_push item = {.id = job->id,
                             .name = job->name,
                             .header = job->header,

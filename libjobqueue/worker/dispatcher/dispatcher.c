@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * The dispatcher process makes the store calls for a pool of child processes, which run the
- * handlers. It runs no application code and never forks. Each iteration of its loop:
+ * The main loop of the dispatcher, one of a worker's three kinds of process:
  *
- * 1. reads the children's results, assigns fetched jobs, and summarizes the state in `input`;
- * 2. lets scheduler/policy.c choose actions from that input, such as fetching or storing outcomes;
- * 3. executes them, and sleeps until it is woken or something is due.
+ *     master       forks the others, and kills the dispatcher if it misses its watchdog deadline
+ *     dispatcher   fetches jobs and stores their outcomes; runs no application code, never forks
+ *     children     run the handlers
  *
- * Most of that work is done by the scheduler (worker/scheduler/), which holds the fetched jobs and
- * the store connection. Start reading at run_iteration().
+ * They share memory (ipc/shm.h): one "control block" for the worker's state, and a "slot" per child
+ * for its jobs and results. `scheduler` is the dispatcher's object that holds the store connection
+ * and the fetched jobs. If a child has just finished job A, run_iteration() does this:
  *
- * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. The
- * processes share memory (ipc/shm.h): a control block for the whole pool, and a slot per child,
- * through which the child receives jobs and returns results.
+ * 1. It reads A's result from the slot, and assigns the prefetched job B to the child.
+ * 2. It summarizes the state in scheduler->input: one outcome to store, and room for more jobs.
+ * 3. scheduler/policy.c turns that input into actions: acknowledge A, and fetch.
+ * 4. It executes the actions, and sleeps until it is woken or something is due.
  */
 #include "worker/dispatcher/dispatcher.h"
 
@@ -84,8 +85,8 @@ static void dispatch_to_children(jobq__scheduler *scheduler)
 {
     jobq__event_queue_deliver(scheduler);
 
-    /* Discard two outputs of the previous jobq__assign_jobs: the jobs whose start must be written
-     * to the store before they run, and the time at which to check the children again. */
+    /* jobq__assign_jobs can request a wakeup, or that a job's start be stored before the job runs.
+     * Such requests hold for one iteration, so clear them even if it is not called below. */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
 
@@ -115,7 +116,7 @@ static void schedule_running_list_update(jobq__scheduler *scheduler)
 static void publish_state(jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler);
-    /* The application has an outage while its listeners fail, so that no job can start. */
+    /* True while no job can start because the application's event listeners keep failing. */
     const bool has_app_outage = jobq__outage_check_application(scheduler);
     const bool can_run_jobs =
         !has_app_outage && atomic_load(&scheduler->control_block->child_started);
@@ -133,10 +134,10 @@ static void publish_state(jobq__scheduler *scheduler)
                           (uint32_t)scheduler->jobs->assigned_count, memory_order_relaxed);
 }
 
-/* Returns how many rescued jobs (jobs requeued because their worker died) the next fetch may
- * include. Such a job may be what killed that worker, and may kill this one too. The worker
- * therefore holds at most one unstarted rescued job per idle child, or one if no child is idle, so
- * that other rescued jobs are not caught in a second crash while they wait here. */
+/* Returns how many "rescued" jobs, which were requeued because their worker died, the next fetch
+ * may include. Suppose that a worker died with 20 jobs, one of which killed it. If this worker
+ * prefetched all 20, the other 19 could be caught in a second crash. It therefore holds at most one
+ * unstarted rescued job per idle child, or one if no child is idle. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
     int64_t count = jobq__max(scheduler->input.fetch.children_with_room, 1);

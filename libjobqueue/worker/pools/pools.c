@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Entry points for named pools: several workers, each with its own queues and options, that one
- * command starts. The same command line is executed in up to three roles, and jobq_pools_start
- * finds out which one this process has:
+ * Decides whether this process runs a worker or becomes a supervisor (supervisor.h), which starts
+ * workers by executing its own command line again. Three features need a supervisor:
  *
- * - The process that the user started becomes the supervisor (supervisor.h). It executes the
- *   command again for each pool, and gets JOBQ_POOLS_ENDED when all have exited.
- * - A process that the supervisor started gets JOBQ_POOLS_SELECTED and the index of its pool, and
- *   goes on to run that worker.
- * - With preload=false, that worker executes the command again for each of its children, instead
- *   of only forking. Such a "spawned" child also gets JOBQ_POOLS_SELECTED and the pool's index.
+ *     jobq_pools_start                   named "pools": workers with their own queues and options
+ *     jobq_pools_watch                   --reload
+ *     jobq__pools_supervise_if_rolling   rolling_restart of a single worker, the "unnamed" pool
  *
- * A single worker with --reload or rolling_restart also needs a supervisor. It runs as the
- * "unnamed" pool. There, too, SELECTED means "run the worker here", and ENDED means "exit".
+ * All processes have the same command line, and so reach the same call. It returns
+ * JOBQ_POOLS_SELECTED for "run the worker here", or JOBQ_POOLS_ENDED for "exit". With the pools
+ * "mail" and "video":
  *
- * jobq__channel_open connects a process to the supervisor that has started it. It returns the name
- * of the pool that the supervisor has assigned to the process, or NULL without a supervisor.
+ *     process                  recognized by                     jobq_pools_start returns
+ *     started by the user      jobq__channel_open() is NULL      ENDED, once both pools have exited
+ *       worker for "mail"      jobq__channel_open() is "mail"    SELECTED, index 0
+ *       worker for "video"     jobq__channel_open() is "video"   SELECTED, index 1
+ *         its spawned child    jobq_worker_is_spawned()          SELECTED, index 1
+ *
+ * The "channel" is a worker's socket to its supervisor. A child is "spawned" with preload=false:
+ * instead of only being forked, it too executes the command line.
  */
 #include "worker/pools/pools.h"
 
@@ -166,8 +169,8 @@ int jobq_pools_start(const char *const *names, size_t count, int *result_out)
     return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, assigned_pool, result_out) : rc;
 }
 
-/* Implements --reload. The process that the user started becomes a supervisor that watches `paths`.
- * The processes below it get JOBQ_POOLS_SELECTED, and go on to run the worker. */
+/* Called only with --reload. The process that the user started becomes a supervisor that watches
+ * `paths`. A process that has a channel is therefore one of the workers that it reloads. */
 int jobq_pools_watch(const char *const *paths, size_t count, const char *const *ignored,
                      size_t ignored_count, int *code_out)
 {

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps track of which of the worker's queues need a round. A round is one run of the coordinator,
- * the code that applies limits, fires schedules and advances chains and batches. rounds.c runs
- * them.
+ * Keeps track of which of the worker's queues need a "round": one run of the coordinator, the code
+ * that applies limits, fires schedules and advances chains and batches. rounds.c runs them.
  *
- * A job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
- * makes it ready. For example:
+ * A job that is subject to a limit is "blocked" until a round "admits" it, which makes it ready.
+ * The worker learns of such jobs from an "exchange", the store call that acknowledges and fetches
+ * jobs, and that also reports each queue's status.
  *
- * 1. An exchange (the store call that acknowledges and fetches jobs) asks for 4 jobs and gets none.
- * 2. Its reply has a status for each queue. This one has "runnable" jobs: blocked ones that their
- *    limits now allow.
- * 3. This module saves that status, and the worker's demand for jobs.
- * 4. A round admits some jobs, and the next exchange fetches them.
+ * Suppose that a worker serves the queue "high" before "low", and that "high" has a limit:
  *
- * The status also shows whether a process has the queue's claim, the lock that a round takes.
+ * 1. The saved status of "high" shows "runnable" jobs: blocked ones that the limit now allows.
+ * 2. Before an exchange, this file removes "low" from it, whose jobs would overtake them.
+ * 3. The exchange asks "high" for 4 jobs and gets none, because none is ready yet.
+ * 4. After it, this file saves the new status, and the "demand": how many jobs to admit.
+ * 5. A round admits jobs, and the next exchange fetches them.
+ *
+ * state->reports and state->demands hold the statuses and demands of one exchange, in the order of
+ * exchange->queues. Step 4 saves them in state->queues, which has the order of scheduler->queues.
  */
 #include "worker/scheduler/coordination.h"
 
@@ -96,9 +99,9 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
     return has_runnable(find_queue(scheduler, name));
 }
 
-/* Whether a fetch must leave out the queues after this one. The worker serves its queues in order,
- * so later ones must wait until this queue's runnable jobs have been admitted. They do not wait for
- * a claim that lasts over MAX_CLAIM_WAIT_MS, because the process that has it may be frozen. */
+/* Whether a fetch must leave out the queues after this one (step 2 above). No round can start while
+ * another process has the queue's lock, its "claim". That process may be frozen, so the later
+ * queues wait only for a claim that expires soon. */
 static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -120,19 +123,19 @@ static bool omit_held_up_queues(jobq__scheduler *scheduler, jobq_exchange *excha
     return false;
 }
 
-/* Makes the exchange report the status of queues, in one of two ways:
- * - A fetch (exchange->want > 0) reports on the queues that it reads. A fetch of failure hooks, the
- *   internal jobs that run `failed` callbacks, reports nothing.
- * - A poll fetches no jobs, and reports on all active queues (active.h). It is due at poll_at_ms,
- *   when some status has become too old. 0 means that no poll is needed. */
+/* Makes the exchange report the status of queues. A fetch (exchange->want > 0) reports on the
+ * queues that it reads, unless it fetches "hooks", the internal jobs that run `failed` callbacks.
+ *
+ * A busy worker may not fetch for minutes, and so at poll_at_ms (0 = never) some status becomes too
+ * old. The worker then "polls": it reads the statuses in an exchange that fetches nothing. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
     const int64_t poll_at_ms = scheduler->input.deadlines.status_at_ms;
 
     state->has_jobs_to_block = false;
-    /* With the queues "high" and "low", a fetch that "high" fills does not report on "low". So if a
-     * poll was already due at the last fetch and is still due, this exchange becomes a poll. */
+    /* While "high" fills every fetch, none of them reports on "low". So if the last fetch has left
+     * a status too old, turn this exchange into a poll. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
 
@@ -150,10 +153,10 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
 
 /* ---- after an exchange ----------------------------------------------------------------------- */
 
-/* Whether the end of `job` may let a round admit a job that must run before the prefetched ones.
- * Suppose that only "report" jobs have a limit, which makes the queue SELECTIVE, and that they have
- * a high priority. While one runs, the worker prefetches other jobs, but the next report must go
- * first. This does not apply to a job that was pushed with the option `group`. */
+/* Whether the round after `job` is more urgent than starting the prefetched jobs. Suppose that
+ * exports have priority 5 and run one at a time, and that mails in the same queue have no limit.
+ * Such a queue is SELECTIVE. The worker prefetches mails during an export, but the next export
+ * should start before them. Jobs that were pushed with the option `group` do not count. */
 static bool may_unblock_urgent_job(const jobq__coordinated_queue *queue, const jobq_record *job)
 {
     return queue->status.flags & JOBQ_QUEUE_SELECTIVE && job && job->priority > 0 &&
@@ -201,8 +204,8 @@ static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchan
         return;
 
     queue->status = *report;
-    /* Some fetched jobs are subject to a limit but were never admitted, and must be blocked. If the
-     * fetch was full, the queue probably has more of them. */
+    /* Some fetched jobs must be blocked (see the next section). If the fetch was full, the queue
+     * probably has more of them. */
     if (measured->to_block > 0) {
         scheduler->coordination->has_jobs_to_block = true;
         queue->must_block_ready_jobs |= exchange->out->count == exchange->want;
@@ -226,8 +229,12 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
 
 /* ---- ready jobs that need an admission ------------------------------------------------------- */
 
-/* Whether a fetched job must be moved to the state "blocked" instead of running. A job can be ready
- * without having been admitted, for example if its limit was set after it was pushed. */
+/* Suppose that a queue has 10,000 ready jobs when it gets a limit. None was admitted, so all must
+ * become blocked. That happens in two ways:
+ * - has_jobs_to_block: the worker has fetched some, and blocks them in a second exchange.
+ * - must_block_ready_jobs: it blocks the rest in batches, one before each round. */
+
+/* Whether a ready job must be blocked instead of running. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, record->queue);
@@ -244,9 +251,9 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
         queue->must_block_ready_jobs = true;
 }
 
-/* Blocks one batch of ready jobs that are subject to a limit but were never admitted. Returns 0 or
- * an error code. The jobs are reserved and then returned, so after an error the worker must check
- * which jobs it still has (reconcile.h). */
+/* Blocks one batch of the ready jobs of scheduler->queues[i]. Returns 0 or an error code. It must
+ * reserve the jobs to block them, so after an error the worker has to ask the store which jobs it
+ * still has (reconcile.h). */
 int jobq__coordination_block_ready_jobs(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];

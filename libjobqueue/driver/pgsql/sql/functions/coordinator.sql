@@ -4,28 +4,31 @@
 --
 -- The coordinator is the code that applies concurrency and rate limits, fires schedules, and
 -- advances chains and batches. Any worker can run it, and one run is a "round". The row, called
--- `state`, says when the next round is due and whether one is in progress.
+-- `state`, says whether a round is in progress and when the next one is due. For example:
 --
--- Only kv_read() and kv_commit(), which begin and end a round, call the functions that lock and
--- save the state. They skip locked jobs when they apply limits, so other operations cannot deadlock
--- with that step, and an application's open transaction does not delay it.
+--                                     version   claim   claimed_until   wake_at
+--   a schedule is due at 10:00        6         0                       10:00
+--   kv_read() begins a round          7         4711    10:00:01        10:00
+--   kv_commit() stores its decisions  8         0                       11:00
+--
+-- Those two calls are separate transactions. Each takes an advisory lock while it replaces the row.
+-- Between them, other rounds are kept out by the "claim", a random token that expires.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the queue's state, or initial values. The planner inlines this function.
+-- Returns the queue's state, or initial values. The planner inlines this function. The table's
+-- definition explains all columns.
 CREATE OR REPLACE FUNCTION @.get_coordinator(queue_name text) RETURNS SETOF @.coordinator
 LANGUAGE sql STABLE AS $$
     SELECT
         coalesce(saved.version, 0) AS version,
         saved.txid,
-        -- The token of the round in progress, and when it expires.
         coalesce(saved.claim, 0) AS claim,
         coalesce(saved.claimed_until, 0) AS claimed_until,
         coalesce(saved.wake_at, 0) AS wake_at,
         saved.recount_at,
-        -- This and pending_txids are transaction ids that say where the unprocessed job events
-        -- start (journal_read.sql). Ids from another cluster could hide new events, so they are
-        -- reset.
+        -- Scans for job events skip the transactions before floor_txid, except for pending_txids
+        -- (journal_read.sql). Ids from another cluster could hide new events, so both are reset.
         CASE WHEN saved.is_local THEN saved.floor_txid ELSE 0 END AS floor_txid,
         coalesce(saved.flags, 0) AS flags,
         queue_name AS queue,
@@ -47,7 +50,9 @@ LANGUAGE sql STABLE AS $$
     ) AS saved ON true
 $$;
 
--- Takes the queue's advisory lock until the transaction ends, and returns the current state.
+-- Takes the queue's advisory lock until the transaction ends, and returns the current state. The
+-- holder skips locked jobs when it applies limits, so that step cannot deadlock or wait for an
+-- application's open transaction.
 CREATE OR REPLACE FUNCTION @.lock_coordinator(queue_name text, OUT state @.coordinator)
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -84,9 +89,9 @@ END $$;
 -- Tells a worker when a queue needs a round. Each time is NULL if there is none.
 -- - flags: the QUEUE_* flags that the last round stored. HAS_RUNNABLE means that the limits would
 --   let a waiting job run.
--- - due_at: the earliest of the coordinator's next timer (wake_at), the time at which it must count
---   waiting jobs again (recount_at), and now if there is an unprocessed event.
--- - claimed_until: when the lock of a round that is in progress expires.
+-- - due_at: the earliest of wake_at, recount_at, and now if there is an unprocessed job event.
+--   recount_at is when to look again for waiting jobs that a round skipped as locked.
+-- - claimed_until: when the claim of a round that is in progress expires.
 -- - round_at: when to start a round. That is due_at, or now with HAS_RUNNABLE, but not before
 --   claimed_until.
 --

@@ -4,11 +4,17 @@
 --
 -- A group of jobs, such as a customer's, normally has one lane. Suppose that its first job is an
 -- export, and exports are paused. The coordinator, the code that applies limits, sees that job with
--- peek() and moves it to a lane of its own, so that it does not hold up the others.
+-- peek() and moves it to a separate lane, so that it does not hold up the others.
 --
--- Waiting jobs are in the table `blocked`, where group_name is the lane and `place` is normally the
--- job's rank (its priority as a sort key). A job that may run is "admitted": it is in the table
--- `ready`, and has flags in job.admission.
+-- Besides its row in `job`, whose group_name is its lane, a job has an entry in `blocked` while it
+-- waits. Once its limits "admit" it, the entry is in `ready` instead. An export that was admitted
+-- before the pause must be moved too. For two exports of priority 0:
+--
+--           before the move                 after it
+--   job 7   blocked, lane acme, rank 19     blocked, acme's export lane, rank 19
+--   job 8   ready,   lane acme, rank 18     blocked, acme's export lane, rank 19
+--
+-- The rank is the priority as a sort key, lowest first. It is odd, and admitting subtracts one.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
@@ -16,13 +22,15 @@
 -- job:
 --
 --   seqs                              its primary key
---   old_lanes, old_times, old_flags   its lane, available_at and admission, as peek() returned them
+--   old_lanes, old_times, old_flags   its lane, available_at and admission flags, from peek()
 --   lanes, times, flags               the new values of these three
 --   go_first                          1 to put it at the front of its lane, or else 0
 --
 -- A job is skipped if it is locked or is no longer where peek() found it, for example because a
--- worker has reserved it. The caller has the queue's lock, and must call shrink_blocked_gaps()
--- before it admits jobs, because a moved job may land in a range that scans skip as empty.
+-- worker has reserved it. The caller must have the queue's lock.
+--
+-- Scans of `blocked` skip "gaps", ranges that are recorded as empty (blocked_gaps.sql). A moved job
+-- may land in one, so call shrink_blocked_gaps() before admitting jobs.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -31,13 +39,11 @@ DECLARE
     moved bigint[];
     were_ready bigint[];
 BEGIN
-    -- Earlier moves may have left many deleted rows in the old lanes. Record those as "gaps", which
-    -- later scans skip (blocked_gaps.sql).
+    -- Earlier moves may have left many deleted rows in the old lanes. Record those as gaps.
     PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
 
-    -- Take the jobs out of their old positions. DELETE has no SKIP LOCKED, so subqueries lock the
-    -- rows and return their addresses (ctid).
-    -- To avoid deadlocks, all functions lock a job's row before its row in `ready` or `blocked`.
+    -- 1. Delete the old entries. To avoid deadlocks, all functions lock a job before its entry.
+    -- DELETE has no SKIP LOCKED, so subqueries lock the entries and return their addresses (ctid).
     WITH locked_jobs AS MATERIALIZED (
         SELECT expected.*, job.rank, expected.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
         FROM
@@ -85,17 +91,17 @@ BEGIN
         ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked) AS moved
     INTO were_ready, moved;
 
-    -- Tell the coordinator that the jobs which were ready no longer count against the limits.
-    -- JOB_EVENT_NONE says that nothing else, such as a completion, has happened to them.
+    -- 2. Write to `journal`, the coordinator's event log, that the jobs which were ready no longer
+    -- count against the limits. JOB_EVENT_NONE says that nothing else has happened to them.
     IF were_ready <> '{}' THEN
         PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
     END IF;
 
-    -- Insert the jobs into their new lanes, and tell the coordinator how many arrived in each.
+    -- 3. Update the jobs, insert their new entries, and log how many arrived in each lane.
     WITH updated AS (
         UPDATE @.job AS job
         SET
-            -- Admitting lowers the odd rank by one, as from 19 to 18. Undo that.
+            -- The job is no longer admitted: 18 becomes 19.
             rank = job.rank | 1,
             (group_name, available_at, admission) = (
                 SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, job.seq) AS i
@@ -103,7 +109,7 @@ BEGIN
         WHERE job.seq = ANY (moved)
         RETURNING
             job.group_name,
-            -- A negative place sorts before every rank.
+            -- A lane is sorted by `place`. To go first, rank 19 gets the place -1.
             CASE
                 WHEN go_first[array_position(seqs, job.seq)] = 1 THEN job.rank - {RANKS}
                 ELSE job.rank

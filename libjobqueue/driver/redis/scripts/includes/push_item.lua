@@ -3,14 +3,23 @@
 -- Reads and stores new jobs. Each is passed to a script as a push item of seven arguments:
 --
 --   1  "{prefix:queue}", the start of the queue's key names
---   2  priority, such as "5". The form "5r60000" also asks to replace the job that has the same
---      unique key (debouncing). 60000 is `max_wait`: that job must be due at most so many
---      milliseconds after its first push (0: no limit).
+--   2  priority, such as "5"
 --   3  job id
 --   4  due time (0: use the delay)
 --   5  delay in milliseconds
 --   6  unique key, or ''
 --   7  the encoded job
+--
+-- A debounced push has a priority such as "5r60000". It replaces the job with the same unique key,
+-- but postpones it to at most 60000 ms after the first push. That is `max_wait` (0: no limit).
+--
+-- A job of priority 5 is stored in the first of these states that applies:
+--
+--   delayed   it is not due yet         in the hash :jobs and the sorted set :delayed
+--   blocked   it has a group            in the hash :jobs and the sorted set :blocked
+--   ready     otherwise                 in the stream :p5; the hash :ids locates its entry
+--
+-- A group, such as a customer, can have concurrency and rate limits, which its jobs must wait for.
 
 --- @include "includes/base"
 --- @include "includes/block_jobs"
@@ -74,8 +83,8 @@ local function ensure_stream_and_check_room(item)
     return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 
--- Returns the metadata of a new job. Only a job with a group needs a sequence number, which keeps
--- the group in push order.
+-- Returns the metadata (times and counters) of a new delayed or blocked job. A new ready job is
+-- stored without any. The sequence number keeps the jobs of a group in push order.
 local function encode_new_meta(item, now, due_at)
     local sequence = 0
     if group_of(item.job) then
@@ -84,9 +93,7 @@ local function encode_new_meta(item, now, due_at)
     return encode_meta(new_meta(now, due_at, sequence))
 end
 
--- Stores an item without any checks. The job becomes delayed if it is not due, blocked if it has a
--- group (such as a customer) whose limits it must wait for, and otherwise ready. The stream of the
--- item's priority must exist.
+-- Stores an item without any checks. The stream of its priority must exist.
 local function store_item(item)
     local queue = item.queue
     local id = item.id
