@@ -16,8 +16,11 @@ use JobQueue\StepException;
 use JobQueue\UndoFailed;
 
 /**
- * Runs the steps of a job (see HasSteps) without a jobqueue worker, for example on the sync connection. It adds
- * Laravel's part to its parent class: one instance for each running job, error reports, and child jobs.
+ * Runs the steps of a job (see HasSteps) without a jobqueue worker, for example on the sync connection.
+ *
+ * A step is a named part of handle(), and may have an undo that reverses it. Suppose that the step "charge" succeeds
+ * and "ship" throws. The parent class remembers the undo of "charge", a refund, and throws a StepException for "ship".
+ * If handle() does not catch that, end() runs the refund.
  *
  * @internal
  */
@@ -35,8 +38,8 @@ final class InPlaceSteps extends Base
     }
 
     /**
-     * Reverses the steps if the job has called fail(), or has not caught the failure of a step. Call this when its code
-     * has returned or thrown $error.
+     * Call this when the job has returned or thrown $error. It runs the undos if the job has called fail(), or has not
+     * caught the failure of a step. An exception from outside the steps undoes nothing.
      */
     public static function end(JobContract $job, ?\Throwable $error = null): void
     {
@@ -46,8 +49,8 @@ final class InPlaceSteps extends Base
         }
         unset(self::$running[$job]);
 
-        // hasFailed() has two causes: the job has called fail(), or a worker has failed it for an exception on its last
-        // try. The second is ruled out if there was no exception, or no worker (SyncJob and FakeJob).
+        // Laravel's worker also sets hasFailed(), after an exception on the last try. So the flag proves a call of
+        // fail() only if there was no exception, or no worker (SyncJob and FakeJob).
         $hasCalledFail = $job->hasFailed() && (!$error || $job instanceof SyncJob || $job instanceof FakeJob);
         if ($hasCalledFail || $error instanceof StepException) {
             try {
@@ -58,6 +61,7 @@ final class InPlaceSteps extends Base
         }
     }
 
+    /** Reports a step's exception at once, because Laravel is told to ignore the StepFailed that wraps it. */
     public function step(string $name, \Closure $function, ?\Closure $undo): mixed
     {
         $reportingErrors = static function (Step $step) use ($function): mixed {

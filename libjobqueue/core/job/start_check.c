@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks a fetched job before its handler is called. A job must not start if it has expired, has
- * used up its tries, or is a retry after its deadline (retry_until).
+ * Decides whether a fetched job may start, and what the worker must store before it does. A first
+ * run is refused if the job has expired. A later run is refused if the job has reached its tries,
+ * max_crashes or retry_until.
  *
- * `policy` has the job's effective options, and `counters` says how its earlier runs ended.
+ * `policy` has the job's effective options. `counters` says how its earlier deliveries ended:
+ *
+ *     counter       example                                       uses a try
+ *     failures      the handler threw                             yes
+ *     crashes       its process died                              yes
+ *     releases      the handler put the job back                  no
+ *     suspensions   the handler paused to sleep or for a signal   no
+ *     stalls        the worker died, and no start was stored      no
  */
 #include "core/job/start_check.h"
 
@@ -76,10 +84,13 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
     return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
-/* Whether the worker must store the start before it calls the handler. If a worker dies, only a
- * stored start counts as a crash. The extra write is made only if the job has lost a worker before
- * (`stalls`), if the option record_starts_from asks for it, or if a crash would reach tries or
- * max_crashes. */
+/* Whether the worker must store the start before it calls the handler. Without that write, the
+ * worker's death may count only as a stall, and a job with tries=1 could run twice. The write is
+ * worth its cost in three cases:
+ *
+ * - The job has stalled before, so it may be what kills workers.
+ * - A crash would be its last, by tries or max_crashes.
+ * - A framework counts the tries itself, and has named the last run in record_starts_from. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;

@@ -78,13 +78,13 @@ typedef struct {
 
 enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
 
-/* When a commit waits for replicas. Drivers whose server decides that ignore it. */
+/* Whether a commit waits for replicas. A driver ignores this if its server decides. */
 enum {
     JOBQ_REPLICAS_LIKE_PUSH, /* whenever a push would wait */
     JOBQ_REPLICAS_NO_WAIT,   /* never: if a failover loses the commit, its work is repeated */
-    /* Later commits to other queues depend on this commit. If pushes wait for replicas, and a
-     * failover could lose this commit but keep the later ones, the driver waits briefly for the
-     * replicas. It sets `unreplicated` if they do not confirm the commit. */
+    /* For example, this commit hands a message to queue B, and the next deletes queue A's copy. A
+     * failover that lost only the first would lose the message. If that is possible, and pushes
+     * wait for replicas, the driver waits briefly. On a timeout, it sets `unreplicated`. */
     JOBQ_REPLICAS_BEFORE_OTHER_QUEUES
 };
 
@@ -102,31 +102,35 @@ typedef struct {
     /* --- the key-value map --- */
     const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
     size_t write_count;
-    /* An optional compare-and-swap condition for a commit with a claim: one of the keys in
-     * `writes`, and the value that was read (empty if there was none). It is needed because an
-     * application's own transaction (tx_dialect.h) writes keys without the claim. A driver that
-     * allows that locks the key, and reports JOBQ_COMMIT_CLAIM_LOST if the value has changed. */
+    /* An optional compare-and-swap for a commit with a claim: one of the keys in `writes`, and the
+     * value that was read (empty for none).
+     *
+     * The claim does not keep out an application's own transaction (tx_dialect.h), which may have
+     * written the key since step 1. A driver that supports such transactions locks the key, and
+     * reports JOBQ_COMMIT_CLAIM_LOST if its value differs. */
     jobq_kv expected;
 
     /* --- the journal --- */
     /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
     const jobq_journal_entry *entries, *arrivals;
     size_t entry_count, arrival_count;
-    const jobq_slice *messages; /* appended to the journal in this order */
+    const jobq_slice *messages; /* opaque requests to the coordinator, appended in this order */
     size_t message_count;
 
     /* --- jobs under limits (admission.h) --- */
-    /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. Apply these before
-     * `admissions`. */
+    /* A move puts a job into another waiting line, so apply the moves before the admissions. They
+     * need a claim, and name at most JOBQ_KV_MAX_KEYS distinct jobs. */
     const jobq_move *moves;
     size_t move_count;
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
 
     /* --- new jobs for this queue --- */
-    /* Each gets its own result. A rejected job does not fail the commit, except as `must_fit` says.
-     * None has a guard. Only a driver that defers pushes (jobq_push.deferred) must handle ids that
-     * may exist, and an on_duplicate other than JOBQ_DUPLICATE_KEEP. */
+    /* For example, the next job of a chain. Each push gets its own result, and a rejected one does
+     * not fail the commit, except with `must_fit`. jobq_push.guard is never set.
+     *
+     * Some drivers leave an application's push to the coordinator (jobq_push.deferred). Only those
+     * must handle an id that may exist, or an on_duplicate other than JOBQ_DUPLICATE_KEEP. */
     jobq_push *pushes;
     size_t push_count;
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */

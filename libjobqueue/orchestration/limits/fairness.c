@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shares a queue fairly between groups of jobs, such as customers. Their jobs are "blocked"
- * until this code "admits" them, which makes them ready.
+ * Shares a queue fairly between groups of jobs, such as customers. Their jobs are blocked until
+ * this code admits them, which makes them ready. Jobs without a group form the default group.
  *
- * jobq__admit_fairly, at the end of this file, runs once per "round" (one transaction of the
- * queue's background work). It asks stride.h whose turn is next and admits one job of that
- * group, until the worker has enough jobs or the limits are full. There are two ways to serve a
- * group:
+ * Start at jobq__admit_fairly, at the end. It runs once per round, a transaction of the queue's
+ * background work. Groups take turns in proportion to their weights (stride.h), one job per turn,
+ * until the worker has enough jobs or the limits are full. A round works in one of two ways.
  *
- * - By count, the usual way. The store is only told how many jobs of each group to admit.
- * - By peeking. The first jobs of each group, its "candidates", are read and chosen one by one.
- *   This is needed for priorities, and for limits on a job name, tag or argument ("selectors").
+ * Usually it serves by count. If the worker wants 6 jobs, and acme has twice the weight of beta,
+ * the store is told to admit the first 4 jobs of acme and the first 2 of beta. No job is read.
  *
- * A group's jobs wait in a linked list of "lanes". There is usually only the first, `base`. Jobs
- * that a selector holds back move to further lanes, so that the other jobs can pass them.
+ * It serves by peeking if the choice depends on the jobs: on their priority, or on a "selector", a
+ * job name, tag or argument that has its own limit. The first jobs of each group are then read as
+ * candidates. A job that a selector holds back is skipped, and moves to a separate waiting line of
+ * its group, a "lane". For example, if only one Export may run at a time:
  *
- * Suppose that 100 exports that cannot start are ahead of a job that can. Reading only as many jobs
- * as the worker wants could take 100 rounds to get there. A round that has skipped some jobs thus
- * makes the next one read twice as many extra jobs and groups. That number is the "lookahead".
+ *     lane of acme         before the round           after it
+ *     base (new jobs)      Export 1, Export 2, Mail   empty: Export 1 and Mail were admitted
+ *     base.next (Export)   does not exist             Export 2
  */
 #include "orchestration/limits/fairness.h"
 
@@ -33,7 +33,8 @@ typedef struct {
     jobq__candidates **candidates;
 } admitter;
 
-/* Returns the flags that are stored with an admitted job, and say which kinds of limit count it. */
+/* Returns the flags to store with an admitted job. They record whether its group runs in strict
+ * order, and whether it counts against a rate limit. */
 static uint8_t admission_flags(const admitter *self, const jobq__group_state *group,
                                const jobq__lane *lane)
 {
@@ -106,8 +107,9 @@ static bool must_peek(const admitter *self)
     return false;
 }
 
-/* Peeks at the jobs of the first groups, in proportion to their weights. The default group is
- * always included, because its urgent jobs need no turn. */
+/* Reads candidates for the groups whose turns come first. A demand of 6 takes at most 6 groups, and
+ * is divided among them by weight. `lookahead` adds spare groups and jobs (see finish_candidates).
+ * The default group is always read, because its urgent jobs need no turn. */
 static void read_candidates(admitter *self)
 {
     jobq__txn *txn = self->round->txn;
@@ -169,9 +171,8 @@ static void admit_candidate(admitter *self, jobq__eligible_group *group, jobq__c
         self->round->admitted_priority = candidate->job.priority;
 }
 
-/* Admits the next job without a group, out of turn, if it has a higher priority than `priority`.
- * Priorities among such jobs then work as they do in a queue without limits. Returns whether it
- * did. */
+/* Admits the default group's next job out of turn, if it is more urgent than `priority`. Its
+ * priorities then work as in a queue without limits. Returns whether a job was admitted. */
 static bool admit_more_urgent_job(admitter *self, uint8_t priority)
 {
     jobq__eligible_group *group = self->default_group;
@@ -185,9 +186,8 @@ static bool admit_more_urgent_job(admitter *self, uint8_t priority)
     return true;
 }
 
-/* Serves the group whose turn is next: admits its next job or a more urgent one without a
- * group, or drops the group from the round if it has no job to offer. Returns false if the round
- * must stop, because it has not read the job whose turn is next. */
+/* Serves the group whose turn is next, or drops it from the round if none of its candidates can
+ * start. Returns false if the round must stop, because it has not read the group's next job. */
 static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
 {
     jobq__candidate *next;
@@ -197,9 +197,9 @@ static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
         return false;
     next = jobq__candidates_next(candidates_of(self, group), &may_be_unread);
     if (!next) {
-        /* If the group has used up the jobs that were read, end the round, so that the next one
-         * reads more and serves it first. If limits held back all that were read, thousands of such
-         * jobs may follow, so the other groups go ahead. */
+        /* The group may have more jobs than were read. If some were admitted, stop, so that it
+         * keeps its turn for the next round. If all were held back, thousands of such jobs may
+         * follow, so let the other groups go ahead. */
         if (may_be_unread && has_admitted(group->state))
             return false;
         jobq__stride_remove_next(&self->order);
@@ -213,7 +213,9 @@ static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
     return true;
 }
 
-/* Stores what peeking has found, and sets the next round's lookahead. */
+/* Moves the skipped jobs to their lanes, and sets how many extra jobs the next round reads. Suppose
+ * that 100 Exports are held back ahead of a Mail, and the worker wants one job. A round that skips
+ * 2 jobs makes the next read 4 extra, and so on, so that a few rounds reach the Mail. */
 static void finish_candidates(admitter *self)
 {
     int64_t skipped = 0;

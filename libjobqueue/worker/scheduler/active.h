@@ -4,11 +4,16 @@
  * does fetch from and check are called active.
  *
  * With up to 64 queues, all are always active. With more, the worker "watches" them: before a
- * fetch, jobq__active_select asks the store in one call which queues have work, and makes those the
- * active ones. A worker with 5,000 queues may thus fetch from only three.
+ * fetch, jobq__active_select asks the store in one call which queues have work. For example:
  *
- * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs. The
- * two are active together. A paused queue stays active, so that its callbacks still run.
+ *     index   queue      state     in `indexes`   in `queues`   in `hook_queues`
+ *     0       tenant-0   idle      no             no            no
+ *     1       tenant-1   has jobs  yes            yes           yes
+ *     2       tenant-2   paused    yes            no            yes
+ *
+ * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of its dead jobs.
+ * A paused queue stays active so that those still run. A fetch needs at least one queue, so if all
+ * are idle, the first unpaused one is active anyway.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ACTIVE_H
 #define JOBQ_WORKER_SCHEDULER_ACTIVE_H
@@ -37,14 +42,15 @@ typedef struct jobq__active {
     const bool *paused;
     const jobq_slice *all_hook_queues;
 
-    /* The store is not asked before every fetch. An answer that was slow is reused for a while, and
-     * one that came with an idle worker's wake-up serves the next fetch. */
+    /* A fetch reuses the last answer in two cases. If the store was slow, an answer that took 5 ms
+     * serves for up to 50 ms. If jobq__active_wait woke up with an answer, it serves one fetch. */
     int64_t reuse_until_ms; /* 0 if the next fetch must ask again */
     bool is_reused;         /* the current fetch relies on an earlier answer */
     bool is_from_wait;      /* the answer came with a wake-up */
 
-    /* One more queue per second is activated in turn, even without work. Timers that a change of
-     * the store's clock has made wrong are repaired only in active queues. */
+    /* A timer that was set while the store's clock was a day ahead makes its queue look idle for a
+     * day. Only active queues have their timers repaired, so each second one more queue is
+     * activated, round robin. */
     size_t rotation;    /* the next such queue, modulo the number of queues */
     int64_t rotated_ms; /* when `rotation` last advanced */
 } jobq__active;
@@ -63,7 +69,8 @@ void jobq__active_free(jobq__scheduler *scheduler);
 /* Call initially and when the pauses change. `paused` has one flag per queue, and is borrowed. */
 void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused);
 
-/* Adds a queue to the active set at once. The names to fetch from are not rebuilt yet. */
+/* Activates a queue without asking the store, as when a job's end has left its chain to advance.
+ * This does not rebuild the names to fetch from. */
 void jobq__active_add(jobq__scheduler *scheduler, size_t index);
 
 /* ---- watching -------------------------------------------------------------------------------- */

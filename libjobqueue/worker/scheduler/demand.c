@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes how many jobs each child process, and the whole worker, can accept. It runs in the
- * dispatcher, the process that fetches jobs and hands them to the children, and answers two
- * questions:
+ * Decides whether a child process can take a job (jobq__demand_accepts), and how many jobs the
+ * worker wants, its "demand" (jobq__demand_refresh). This runs in the loop of the dispatcher, the
+ * process that fetches jobs and assigns them to the children.
  *
- * - Can this child take this job? assign.c asks jobq__demand_accepts.
- * - How many jobs does the worker want? This "demand" is the children's free capacity plus the jobs
- *   that may be prefetched (prefetch.h). jobq__demand_refresh computes it in each iteration of the
- *   dispatcher's loop, after reading each child's state from its shared memory, child->slot. The
- *   result goes into scheduler->input.fetch, from which policy.c decides on the next fetch.
+ * A child runs either one exclusive job or several async jobs, up to their concurrency. Further
+ * jobs can be queued in a full child, or wait in the dispatcher. How many may wait in all is the
+ * prefetch allowance, prefetch_count (prefetch.h). For example, with an allowance of 8:
  *
- * A child runs either one exclusive job, whose concurrency is 1, or several async jobs.
+ *     child   its jobs    concurrency   assigned   of those, queued   wants
+ *     A       none         1            0          0                  1
+ *     B       exclusive    1            3          2                  0
+ *     C       async       10            7          0                  3
+ *
+ * The children want 4 jobs, and B's queued jobs leave 6 of the allowance, so the demand is 10. It
+ * goes into scheduler->input.fetch, from which policy.c decides on the next fetch.
+ *
+ * Each child publishes its state in shared memory, child->slot.
  */
 #include "worker/scheduler/demand.h"
 
@@ -24,10 +30,9 @@ enum { STUCK_MS = 100 };
 
 /* ---- the load of a child --------------------------------------------------------------------- */
 
-/* A child's `assigned` jobs have been sent to it. Its `planned` jobs have not, but it keeps room
- * for them. They wait for a "write-ahead", a store write that must precede their start. For
- * example, the start of a job with tries=1 is recorded first, so that it cannot run twice
- * (write_ahead.h). */
+/* Some jobs need a "write-ahead", a store write just before their start (write_ahead.h). For
+ * example, the start of a job with tries=1 is recorded, so that it cannot run twice. During that
+ * write, the job is `planned`: it is not assigned yet, but a child keeps room for it. */
 
 /* Returns how many jobs the child can run at once, which depends on the jobs that it has. */
 size_t jobq__demand_concurrency(const jobq__child_state *child)
@@ -263,9 +268,8 @@ static size_t jobs_wanted_by(const jobq__child_state *child)
     return room < limit ? room : limit;
 }
 
-/* Whether to prefetch nothing for now, in order to fetch a larger batch later. This matters for
- * jobs with a write-ahead: starting them takes a store call anyway, which can fetch jobs too.
- * prefetch_left is the prefetch allowance minus the jobs that are queued in children. */
+/* Whether to prefetch nothing for now. Each write-ahead is a store call that can fetch jobs too, so
+ * a worker with such jobs prefetches during those calls, and in large batches. */
 static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_by_children,
                                int64_t prefetch_left)
 {
@@ -275,8 +279,8 @@ static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_
     /* No write-ahead is pending. If the next job will need one, fetch with that call. */
     if (scheduler->write_ahead->waiting_jobs == 0)
         return prefetched->first && prefetched->first->delivery->write_ahead;
-    /* A write-ahead is about to be sent. Refilling with each one would fetch jobs a few at a time,
-     * so wait until the spare jobs are down to half of the allowance. */
+    /* A write-ahead is about to be sent. With a prefetch_left of 20, let the spare jobs fall to 10
+     * and then fetch 10, instead of fetching one with each call. */
     return spare_jobs > prefetch_left / 2;
 }
 

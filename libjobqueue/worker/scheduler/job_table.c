@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the table of in-flight jobs, which this worker has reserved, and moves them between phases:
- * PREFETCHED (waiting here), ASSIGNED (sent to a child process), ENDED (the outcome is known) and
- * FREE (the outcome is stored, or "settled").
+ * Keeps the table of the jobs that this worker has reserved. In a worker with child processes, it
+ * belongs to the dispatcher, the process that fetches jobs. A job's entry, `inflight`, normally
+ * goes through these phases, each of which has a linked list:
  *
- * In a worker with children, this code runs in the dispatcher, the process that fetches jobs. A
- * job's data is in up to four places:
+ *     event                     function            new phase    list
+ *     the job is fetched        jobq__jobs_add      PREFETCHED   jobs->prefetched
+ *     it is sent to a child     jobq__jobs_assign   ASSIGNED     child->assigned
+ *     its outcome is known      jobq__jobs_end      ENDED        jobs->ended
+ *     it is settled (stored)    jobq__jobs_drop     FREE         jobs->unused
  *
- * - `inflight` is its entry in the table, which is private to this process.
- * - inflight->delivery is in shared memory, so that a new dispatcher can take over after a crash.
- * - inflight->record is the job as it was fetched. The records of one fetch share a block of
- *   memory, the "fetch batch" (inflight->fetch).
- * - child->slot is the shared memory through which its child receives jobs and returns results.
- *   delivery->slot is the index of that child.
+ * The table is lost if the dispatcher crashes. What its replacement needs is therefore in shared
+ * memory, inflight->delivery. That includes a coarser form of the phase (`state`) and the index of
+ * the job's child (`slot`). Jobs and results travel through other shared memory, child->slot.
  *
- * The sections follow a job from its fetch to the freeing of its entry. The last two have helpers
- * for a single job and for fetch batches.
+ * The worker also reports a "running list" to the store. If the whole worker dies, the jobs on that
+ * list count as crashed, so a job that has ended or will not start must be taken off it.
  */
 #include "worker/scheduler/job_table.h"
 
@@ -195,7 +195,7 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
         remove_from_child(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ENDED) {
         jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
-        if (inflight->counted_in_child) /* its result has occupied the child's slot until now */
+        if (inflight->counted_in_child) /* the child's slot has kept the result until now */
             scheduler->children[inflight->delivery->slot].unsettled--;
     }
 
@@ -264,7 +264,7 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_unref_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
         jobq__jobs_release_result_buffer(scheduler, inflight);
-    jobq__free(inflight->own_result);
+    jobq__free(inflight->own_result); /* own_* are copies of what was in the child's slot */
     jobq__inflight_set_log(inflight, (jobq__job_log){0}); /* frees the log */
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
@@ -274,7 +274,7 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     leave_phase(scheduler, inflight);
-    if (inflight->postponed)
+    if (inflight->postponed) /* a database lock has delayed its settlement */
         scheduler->jobs->postponed_count--;
     if (inflight->delivery->is_hook_job)
         scheduler->jobs->hook_count--;
@@ -328,8 +328,7 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->decided = true;
 }
 
-/* The job may be in the list of running jobs that the worker reports to the store. If it will not
- * start after all, the next lease renewal must correct that list. */
+/* Takes a job that will not start after all off the running list. A heartbeat tells the store. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     scheduler->jobs->running_list_is_stale |= inflight->is_in_running_list;
@@ -358,6 +357,8 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
 }
 
 /* ---- fetch batches --------------------------------------------------------------------------- */
+
+/* The jobs of one fetch have their payloads in one reference-counted batch, inflight->fetch. */
 
 /* Returns an empty batch, reusing a released one if possible, or NULL if memory runs out. */
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler)

@@ -3,17 +3,22 @@
 -- Reserves jobs for a worker, in order of queue and priority. fetch.c calls this script, and
 -- reserve.c reads the reply. The main steps are at the end of the file.
 --
--- The worker gets a lease in each queue from which it takes a job. If it fails to renew the lease
--- in time, periodic maintenance makes its jobs available to other workers.
+-- A queue has a stream for each priority, and each job is an entry. A job is reserved while it is
+-- pending for a worker's consumer. Redis cannot mark an entry as unread again, so "returned" jobs
+-- stay pending, for two special consumers. From this stream, the script takes 2, 3 and 4:
 --
--- Each queue and priority is a stream (includes/streams.lua). Within a stream, returned jobs go
--- before new ones. A returned job was either requeued (a worker gave it back) or rescued (its
--- worker's lease expired), and waits as a pending entry of the consumer REQUEUED or RESCUED.
+--   entry   pending for      meaning                             reserved with
+--   1       another worker   reserved
+--   2       RESCUED          returned: its worker has died       XCLAIM
+--   3       REQUEUED         returned: its worker gave it back   XCLAIM
+--   4       nobody           new                                 XREADGROUP
 --
--- Passing jobs through Lua is slow, so the client may follow this script with a plain XREADGROUP on
--- one stream: the "direct read". The script then reserves only what must go before the new jobs of
--- that stream. For example, with the queues A, B and C and a direct read of B's priority 0, it
--- reads all of A, B's more urgent streams, and the returned jobs of B's priority 0.
+-- A worker counts as dead once its lease expires. It needs a lease in each queue from which it
+-- takes a job. All of them end at the same time, so a further queue gets a copy of the current one.
+--
+-- Passing jobs through Lua is slow, so the client may follow this script with its own XREADGROUP on
+-- one stream: the "direct read". The script then stops where that stream's new jobs begin. For the
+-- stream above, it takes the jobs of earlier queues and more urgent streams, and then only 2 and 3.
 --
 --   KEYS[1..n]    "{prefix:queue}" for each queue, in serving order; only one on a Cluster
 --   ARGV[1]       worker id
@@ -87,7 +92,9 @@ local function is_budget_spent()
     return budget.jobs <= 0 or budget.bytes <= 0
 end
 
--- A `source` below describes one of the queues (includes/reserve_queues.lua).
+-- Below, a `source` describes one queue (includes/reserve_queues.lua), and a `priority` is the
+-- number of a stream. Jobs that have waited for a limit have extra streams, numbered from 10, so
+-- the numbers must be compared with precedence() (includes/streams.lua).
 
 -- Adds a job to the reply, deducts it from the budget, and ensures that the worker has a lease.
 -- Only a returned job has the last two arguments.

@@ -2,14 +2,21 @@
  *
  * Stores the dependencies between the jobs ("members") of a flow, such as a chain or graph.
  *
- * A member's "node" holds its job (`push`) until that can be enqueued, and lists the members
- * that wait for it (`dependents`). In the chain A, B, C, the node of B has B's job and the
- * dependent C. When B is done, C has one "unmet" dependency fewer. Callbacks such as `catch`
- * wait in nodes too.
+ * A member has up to two records, keyed by the flow's id and its own index. Its "node" lists the
+ * members that wait for it, and holds its job until that can be pushed. Its "unmet" count says how
+ * many members it still waits for. If C needs A and B, and D needs C, the flow starts with:
  *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * jobq__txn_sealed returns what was written to jobq__txn_encoder, with a checksum that
- * jobq__record_open verifies.
+ *     member   index   node.dependents   node.push        unmet
+ *     A        0       C                 already pushed
+ *     B        1       C                 already pushed
+ *     C        2       D                 C's job          2
+ *     D        3       none              D's job          1 (the default, so not stored)
+ *
+ * When A is done, C's count drops to 1. When B is done too, C's job is pushed. Callbacks such as
+ * `catch` also wait in nodes.
+ *
+ * `txn` is a transaction on the key-value map that holds the records. A value is written to
+ * jobq__txn_encoder. jobq__txn_sealed returns it with a checksum, which jobq__record_open verifies.
  */
 #include "orchestration/flows/format/node.h"
 
@@ -59,8 +66,7 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     return dependent;
 }
 
-/* Returns how many other members this one still waits for. That is usually 1, as in a chain, so a
- * missing record stands for 1. Returns 0, which is never stored, if the record is unreadable. */
+/* For a member that still waits. Returns 0, which is never stored, if the record is unreadable. */
 int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -73,7 +79,7 @@ int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
     return state == JOBQ__RECORD_READABLE ? count : 0;
 }
 
-/* A count of 0 deletes the record. */
+/* At 0, the member waits no longer, so its record is deleted. */
 void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
 {
     const jobq_slice key = jobq__member_unmet_key(txn, flow, index);

@@ -1,21 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists ready jobs, and adds them to a `page` (page.lua). They are entries of Redis streams.
--- Streams 0 to 9 hold the jobs of those priorities, and streams 10 to 19 the jobs of the same
--- priorities that have waited for a limit.
+-- Adds a queue's ready jobs to a `page` of a listing (page.lua), in the order in which workers
+-- take them.
 --
--- Ready jobs are listed in the order in which workers take them, which the cursor follows:
+-- The jobs are entries of Redis streams, two for each priority from 9 down to 0. Stream 9 has the
+-- ordinary jobs of priority 9. Stream 19 has those that a limit has held back and now lets run,
+-- which go first. A stream's `rank` is its place in this order:
 --
---   rank      the stream's place in that order; 0 is the stream that is served first
---   section   within a stream: jobs that were delivered before and returned, then jobs that were
---             never delivered, then delayed jobs of that priority that are due
---   position  the job's place in the section, such as its entry id
+--   stream_no   19   9   18   8   ...   10    0
+--   rank         0   1    2   3   ...   18   19
 --
--- The streams are served in the order 19, 9, 18, 8 and so on. The cursor "3.1.1700-0" therefore
--- continues in stream 8, among the jobs that were never delivered, after the entry 1700-0.
+-- Each stream is listed in three sections, with one function each: returned jobs, new jobs, and
+-- delayed jobs that are due. Their parameter `after` is the last position listed, or nil for none.
 --
--- A parameter named `after` is the position after which to continue, or nil to start at the
--- beginning.
+-- A cursor is "rank.section.position". For example, "3.1.1700-0" continues with the new jobs of
+-- stream 8, after the entry 1700-0.
 
 --- @include "includes/page"
 --- @include "includes/page_pending"
@@ -26,7 +25,8 @@ local SECTION_RETURNED = 0
 local SECTION_NEW = 1
 local SECTION_DUE = 2
 
--- Lists jobs that a worker has returned to the queue, or whose lease has expired.
+-- Lists jobs that a worker has returned to the queue, or whose lease has expired. Redis cannot mark
+-- an entry as unread again, so they remain pending entries of the stream's consumer group.
 local function list_returned(page, rank, stream_no, after)
     local from = after and '(' .. after or '-'
     local next_entry = pending_entries(page, stream_no, from, JOBQ_READY)

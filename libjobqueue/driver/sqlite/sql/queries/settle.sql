@@ -1,17 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records the outcome of a job that a worker has reserved. In one transaction, settle.c:
+-- Records the outcome of a job that a worker has reserved.
 --
--- 1. Deletes the reservation. If there is none, the worker has lost the job and nothing changes.
--- 2. Stores the job's error, result and history. :adds_detail says whether there were any.
--- 3. Runs the query for the outcome: mark_done, mark_dead, retry_job, requeue_job or
---    return_to_group. After the last three, it adds the job to a table of waiting jobs.
+-- A job is a row of jobqueue_job, with the primary key `seq`. Its `state` changes only when it is
+-- done or dead. Until then, a second row in a table such as jobqueue_reserved says where it is. In
+-- one transaction, settle.c deletes that row, updates the job, and inserts the next such row:
 --
--- `seq` is the job's primary key. `cancel` is a pending cancel request. `rescued` marks a job that
--- was recovered from a dead worker and has not run since.
+--   outcome                 update            the job normally moves to
+--   succeeded               mark_done         no table
+--   failed permanently      mark_dead         no table
+--   runs again in 30 s      retry_job         jobqueue_delayed
+--   given back unstarted    requeue_job       jobqueue_ready
+--   must wait for a limit   return_to_group   jobqueue_blocked
+--
+-- `cancel` is a pending cancel request. `rescued` marks a job that was recovered from a dead worker
+-- and has not run since. A name in braces is a constant, or a fragment that is defined here.
 
 -- name: delete_reservation
--- :nonce is the random number that the worker was given when it reserved the job.
+-- :nonce is the random number that the worker was given when it reserved the job. If no row
+-- matches, the worker has lost the job, and its outcome is not recorded.
 -- params: seq, nonce, worker
 DELETE FROM jobqueue_reserved WHERE seq = :seq AND nonce = :nonce AND worker = :worker;
 
@@ -21,7 +28,8 @@ DELETE FROM jobqueue_reserved WHERE seq = :seq AND nonce = :nonce AND worker = :
 SELECT 1 FROM jobqueue_reserved WHERE seq = :seq AND nonce = :nonce AND worker = :worker;
 
 -- fragment: set_delivery_ended
--- Part of every outcome. `fence` counts deliveries too, but a manual retry does not reset it.
+-- Both counters count deliveries, but a manual retry resets only `deliveries`. :adds_detail says
+-- whether settle.c has stored an error, result or history entry, which have their own tables.
 fence = fence + 1,
 deliveries = deliveries + 1,
 has_detail = has_detail OR :adds_detail
@@ -38,8 +46,8 @@ SET state = {DONE},
 WHERE seq = :seq;
 
 -- name: clear_body
--- Follows mark_done if the job is kept only to detect a repeated push of its id. If no row matches,
--- the caller deletes the job's attachments (saved intermediate results) and tries again.
+-- Follows mark_done if the job is kept only to detect a repeated push of its id. A job with saved
+-- steps (attachments) does not match, which tells the caller to delete those and try again.
 -- params: seq
 UPDATE jobqueue_job SET body = x'' WHERE seq = :seq AND NOT has_attachments;
 
@@ -106,8 +114,7 @@ WHERE seq = :seq
 RETURNING available_at > :now AS is_delayed;
 
 -- name: requeue_job
--- Gives a job back, for example an unstarted one at shutdown. It keeps its position. `rescued`
--- tells the caller whether that is in jobqueue_rescued or in jobqueue_ready.
+-- The job keeps its position. A `rescued` one returns to jobqueue_rescued.
 -- params: seq, adds_detail
 UPDATE jobqueue_job SET {set_delivery_ended} WHERE seq = :seq RETURNING rescued;
 
