@@ -1,18 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the handler for a job, builds its callable and calls it through the middleware chain.
+ * Calls a job's handler. attempt.c takes each attempt to run a job through three stages:
  *
- * The resolver is the application's callable or PSR-11 container that supplies handlers by name. It
- * is asked if no handler is registered. A job class is a class with the attribute #[AsJob].
+ * 1. Find sets `given_handler` to what the application has registered for the job. Failing that, it
+ *    asks the resolver, the application's callable or PSR-11 container.
+ * 2. Build turns that value into the callable `handler`:
  *
- * In an attempt, `given_handler` is the callable, object or name that was registered or resolved,
- * and `handler` is the callable built from it.
+ *        given_handler                     handler
+ *        a callable                        the same
+ *        another object                    its handle()
+ *        SendMail::class, a `job_class`    handle() of a SendMail that is built from the payload
+ *        another class or service name     handle() of the resolver's instance, or of a new one
+ *
+ *    A job class has the attribute #[AsJob]. An object without handle() may have __invoke().
+ * 3. Run calls the first middleware with ($job, $payload, $next). Each $next() calls the following
+ *    middleware, and the last one calls `handler`. The return value becomes the job's result.
  */
 #include "php_jobqueue.h"
 
-/* Looks for a registered handler, and then asks the resolver. If the job may run now, this sets the
- * attempt's `given_handler` and `has_handler`. Otherwise it throws, or sets `outcome` to the
- * reason. */
+/* Sets `has_handler` if the job may run now. Otherwise it throws, or sets the attempt's `outcome`.
+ * It is a callback of php_jobq_attempt_call, which catches the resolver's exceptions. */
 void php_jobq_handler_find(void *argument)
 {
     php_jobq_attempt *attempt = argument;

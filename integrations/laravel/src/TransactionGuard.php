@@ -19,6 +19,17 @@ use JobQueue\UncommittedTransaction;
  * - Implicit: with MySQL's autocommit off, even a SELECT opens one. It is rolled back silently.
  * - Outer: it was open before the worker started, for example in a test with RefreshDatabase. It is left alone.
  *
+ * A connection's "depth" is its number of nested transactions. Suppose that a job in such a test forgets to commit:
+ *
+ *     event                     depth   this class
+ *     the worker starts         1       workerStarted() notes 1 as the outer depth
+ *     handle() begins another   2
+ *     handle() returns          1       aroundHandle() rolls back, and notes that in $unreportedRollbacks
+ *     the middleware returns    1       Job calls rollBack(), and fails with the error that it returns
+ *
+ * The application's listeners and a job's failed() can leave a transaction open too, so the worker's events repeat the
+ * check. They only report the error.
+ *
  * @internal
  */
 final class TransactionGuard
@@ -32,7 +43,7 @@ final class TransactionGuard
     /** @var list<string> the connections whose explicit transaction was rolled back, until rollBack() reports them */
     private array $unreportedRollbacks = [];
 
-    /** The connection of failed_jobs, while Laravel's INSERT runs in a transaction that this class has begun. */
+    /** With autocommit off: the connection on which Laravel's INSERT into failed_jobs has yet to be committed. */
     private ?Connection $failedJobsConnection = null;
 
     public function __construct(private readonly Application $app) {}

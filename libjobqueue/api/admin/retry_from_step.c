@@ -5,8 +5,18 @@
  * outcome instead of repeating the work. If a job has run the steps "reserve", "charge" and "ship",
  * --step=charge makes the last two run again, and --fresh all three.
  *
- * A step may have an "undo", a function that compensates it, as in a saga. Steps and undos are
- * recorded in the job's "attachments", the key-value pairs that are stored with it.
+ * A step may have an "undo", such as a refund for "charge". A job that fails for good runs its
+ * undos, and how far they got decides which retries are allowed:
+ *
+ *     the undos                                       --step   --fresh
+ *     were never requested                            yes      yes
+ *     are unfinished, as when the refund has failed   no       no
+ *     have run, so "reserve" is no longer in effect   no       yes
+ *
+ * Steps and undos are recorded in the job's "attachments", the key-value pairs that are stored with
+ * it. This file reads them, checks the retry, and applies the writes that steps/discard.c computes.
+ * --step enters at jobq_queue_retry_from_step, and --fresh, for a job with undos, at
+ * jobq__steps_discard.
  */
 #include "api/admin/retry_from_step.h"
 
@@ -98,8 +108,7 @@ static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_
             return rc;
     }
 
-    /* This only computes the writes that discard the steps. It finds them through `undos`, which
-     * refers to all attachments. `fence` is the number of the job's last run. */
+    /* `undos` also points to all attachments. `fence` is the number of the job's last run. */
     rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &memory->arena, &writes);
     if (rc == JOBQ_EINVAL) {
         jobq__format(cause, sizeof(cause), "%s; use a plain retry",
@@ -125,8 +134,10 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
 }
 
 /* Discards the steps and then retries the job. A dry run comes first, so that no step is discarded
- * for a job that cannot be retried. JOBQ_RETRY_FORCE accepts a job that would otherwise be refused
- * because it would replay a stored failure; discarding steps is the remedy for that. */
+ * for a job that cannot be retried.
+ *
+ * A plain retry refuses a job that would only replay a stored failure. JOBQ_RETRY_FORCE turns that
+ * check off, because here the operator has chosen which steps to repeat. */
 int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                    const char *step, unsigned flags, int *results)
 {

@@ -1,14 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores jobs with multi-row INSERTs. The entry point is jobq__mysql_push, at the end, and
- * store_batch chooses how each job is stored. A rejected job is not an error of the call, and only
- * gets the reason in its `result`.
+ * Stores a batch of jobs, its "items". The entry point is jobq__mysql_push, at the end. A rejected
+ * item, such as a duplicate, is not an error of the call, and only gets the reason in its `result`.
  *
- * An ordinary push takes one round trip, because the INSERT itself detects the rare cases:
- * - A duplicate id or unique key violates a unique index. push_conflict.c then finds out which.
- * - Each connection caches which queues have a capacity, a maximum number of jobs. The INSERT
- *   validates that cache, and fails if it is stale. The push is then retried with a fresh one. For
- *   queues with a capacity, "quotas" track how many more jobs fit (quotas.c).
+ * store_batch cuts the batch into chunks, with one multi-row INSERT each. To save round trips, it
+ * normally checks nothing beforehand, and lets the INSERT fail in the rare cases:
+ *
+ * - A duplicate id or unique key violates a unique index. A chunk of 16 is then repeated as four
+ *   chunks of 4, and the one that fails again as single rows, which isolates the duplicate.
+ * - A queue's capacity (maximum number of jobs) has changed since the connection cached it. The
+ *   INSERT "validates" the cache: if it is given version 5 and the server has 6, it fails on
+ *   purpose by writing NULL to a NOT NULL column. The push reloads the cache and starts again.
+ *
+ * An item is instead checked first and stored alone (push_with_checks) if:
+ *
+ * - it is to replace the job that has its unique key;
+ * - it has a unique key and the caller sets check_keys_first, because an INSERT would wait for any
+ *   transaction that has locked the job with that key;
+ * - its queue is nearly full. The batch's "quotas" say how many more jobs fit (quotas.c).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -87,9 +96,8 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
-/* A validating INSERT signals a stale capacity cache or a read-only server by writing NULL to a NOT
- * NULL column. This finds out which of the two it was. It reloads a stale cache and requests a
- * retry of the operation. It always returns an error. */
+/* Always returns an error. If the INSERT has failed its validation, this also prepares the retry.
+ * The validation fails on a read-only server too, so a query must tell that from a stale cache. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error)
 {
     struct jobq_error saved;
@@ -109,9 +117,7 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error)
     return error;
 }
 
-/* A plain job can use a shorter INSERT. It is ready at once, has no group for limits, need not
- * report its end to a batch or chain (journaled), and need not be kept afterwards for its result
- * (tracked) or to detect a repeated push (dedup_ms). */
+/* A plain job is ready at once and needs no optional columns, so its INSERT is shorter. */
 static bool is_plain(const jobq_push *item)
 {
     const bool is_scheduled = item->at_ms > 0 || item->delay_ms > 0;
@@ -127,10 +133,9 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
-/* A job with a group, such as a customer's name, is blocked from when it is due until the group's
- * limits let it run. This announces such jobs in the journal, the table of events that the code for
- * limits reads. Jobs with an absolute due time need a query, because only the server knows whether
- * that time has passed. */
+/* A due job with a group, such as a tenant, is stored as blocked until the group's rate and
+ * concurrency limits let it run. The code for limits learns of it from the journal, a table of
+ * events. Whether a job with at_ms is due depends on the server's clock, so that takes a query. */
 static int report_blocked_jobs(mysql_store *store, const jobq_push *items, size_t count)
 {
     jobq_slice timed_ids[MYSQL_MAX_BATCH];
@@ -196,8 +201,7 @@ static int push_one(mysql_store *store, jobq_push *item)
     return JOBQ_EEXISTS;
 }
 
-/* One conflicting row fails the whole INSERT, so the chunk is split into quarters until that row is
- * isolated. */
+/* Inserts the items with one statement, or in quarters if one of them is a duplicate. */
 static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
 {
     const size_t quarter = (count + 3) / 4;
@@ -216,10 +220,7 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
 
 /* Stores one item and sets its result, or returns a negative error code. If there are several
  * reasons to reject the item, its result is the first of these: its id exists, its unique key is in
- * use, the queue is full.
- *
- * With check_keys_first, duplicates are looked up before the INSERT, which would otherwise wait for
- * any transaction that has locked the other job. */
+ * use, the queue is full. */
 static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const bool has_room = queue_has_room(batch, item, 1);

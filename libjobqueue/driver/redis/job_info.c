@@ -1,8 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts a job's description, as the lookup and listing scripts return it, to a jobq_record.
- * scripts/includes/job_info.lua defines the format. Strings are copied into the batch `out`, which
- * owns the record.
+ *
+ * Redis has a job in several pieces. The description is a flat list of them, in the order of
+ * scripts/includes/job_info.lua. For a job "mail" that has failed once and is running again:
+ *
+ *     job                what was pushed: the name "mail", the options and the payload
+ *     meta               its counters and times, such as failures = 1
+ *     stream, entry_id   its place in a Redis stream, which holds ready and reserved jobs
+ *     worker             who has reserved it
+ *     compressed_error   the exception of the first attempt
+ *
+ * A stream entry cannot be edited, so two later changes arrive separately and override `meta`:
+ * cancel_request, and rescue_counters if the job was recovered from a dead worker.
+ *
+ * job.c decodes the pieces that are collected in `stored`, and this file adds the rest. Strings are
+ * copied into the batch `out`, which owns the record.
  */
 #include <string.h>
 
@@ -107,6 +120,8 @@ static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
     return info;
 }
 
+/* Adds the job to `out`. *cursor is where a listing continues after it. With `keys_only`, the reply
+ * has no payload, error or history. */
 int jobq__redis_read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out,
                               jobq_slice *cursor)
 {

@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a job for each tick (due time) of a schedule. Every schedule has a stored timer for its
- * next tick, whose `subject` is the schedule's name. Each "round", which is one transaction of a
- * queue's background work (coordinator/round.h), passes the due timers to jobq__schedules_tick. The
- * commit that pushes the job also stores the next tick, so no tick is pushed twice, however many
- * workers there are.
+ * Pushes a job for each tick (due time) of a schedule.
  *
- * A tick that cannot be pushed now, for example because the queue is paused or full, is "held": the
- * schedule keeps it as its next tick, and a new timer tries again. The option `missed` then decides
- * about the ticks that have piled up.
+ * The store has the schedule's next tick, next_ms, and a timer that says when to look at it again.
+ * The two differ while the tick is "held" because it cannot be pushed. For an hourly schedule:
+ *
+ *     time     the timer fires, and                        next_ms   new timer
+ *     0:00:00  the job of 0:00 is pushed                   1:00      1:00:00
+ *     1:00:00  the queue is full, so the tick is held      1:00      1:00:01
+ *     ...
+ *     3:30:00  there is room; the job of 3:00 is pushed    4:00      4:00:00
+ *
+ * The option `missed` decides what becomes of ticks that have piled up, here 1:00 to 3:00.
+ *
+ * A worker passes a queue's due timers to jobq__schedules_tick in a transaction called a "round"
+ * (coordinator/round.h). `txn` collects the jobs, next_ms and the new timer for one commit, so no
+ * tick is pushed twice. It also keeps the first error, which is why no function here returns one.
  */
 #include "orchestration/schedules/fire.h"
 
@@ -79,7 +86,7 @@ static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedu
     jobq__schedule_add_declaration(jobq__txn_encoder(txn), schedule);
     declaration = jobq__txn_encoded(txn);
     if (!state->knows_workers && !txn->error) {
-        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch));
+        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch)); /* if negative */
         state->workers = txn->batch.first_worker;
         state->knows_workers = true;
     }
@@ -200,6 +207,7 @@ static void push_or_hold(tick_state *state, jobq__schedule *schedule)
     }
 }
 
+/* timer.subject is the name of the schedule. */
 static void handle_timer(tick_state *state, jobq__timer timer)
 {
     jobq__txn *txn = state->txn;

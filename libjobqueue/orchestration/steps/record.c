@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * How steps and signals are stored. A step is a named part of a handler whose outcome is saved, so
- * that a later run of the job replays it instead of repeating it. A signal is a named value that is
- * sent to a job. Both are attachments (key-value pairs that are stored with the job).
+ * Encodes and decodes the stored form of steps and signals, and validates their names and values.
  *
- * This file encodes and decodes their keys and records, which record.h describes, and validates
- * their names and values.
+ * A step is a named part of a handler. Its outcome is saved, so that a later run of the job replays
+ * the outcome instead of repeating the work. A signal is a named value that is sent to a job.
+ *
+ * Each has a record in the job's attachments, the key-value pairs that are stored with it. Suppose
+ * that a loop runs the step "charge" twice, and that the signal "approved" arrives meanwhile:
+ *
+ *     key: type  name      number   record
+ *     STEP       charge    0        done, with its result
+ *     STEP       charge    1        running, with the error of one failed try
+ *     SIGNAL     approved  0        the value that was sent
+ *
+ * A step's number is called its "occurrence". If the step has an "undo", such as a refund for the
+ * charge, that has a record too. record.h describes all key types and the fields of a record.
  */
 #include "orchestration/steps/record.h"
 
@@ -20,8 +29,7 @@
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* A key is a type byte (JOBQ__KEY_*), a name, a NUL and a big-endian number. The number tells apart
- * steps or signals of one name: a loop that runs the step "charge" twice uses 0 and 1. */
+/* A key is a type byte (JOBQ__KEY_*), a name, a NUL and a big-endian number. */
 enum { NUMBER_SIZE = 8, KEY_OVERHEAD = 2 + NUMBER_SIZE };
 
 jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *name, int64_t number)
@@ -85,11 +93,9 @@ static jobq_step_value decode_value(jobq__decoder *in)
     return (jobq_step_value){bytes.p, bytes.n, format};
 }
 
-/* All kinds of step share one record format, and leave the fields of the other kinds empty. A step
- * can run a function, sleep, wait for a signal, or start child jobs (`flow_id`, `children`). An
- * "undo", which compensates for a step as a refund does for a charge, has a record too.
- *
- * The fields *_in_fence name a run of the job by its fencing token, which counts deliveries. */
+/* A step can run a function, sleep, wait for a signal or start child jobs. All kinds share the
+ * fields up to `failures`, and leave empty those that they do not use. The remaining fields are
+ * written only where they apply. A "fence" is the number of a run of the job. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
 {
     const size_t start = out->n;
@@ -208,9 +214,12 @@ bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms)
     return record->state == JOBQ_STEP_DONE || jobq__step_has_failed(record);
 }
 
-/* An operator's retry can discard a step's record, so that the step runs again. A copy is kept,
- * because the handler may have to get past this step to undo later ones. Returns whether to replay
- * that copy: the current record has no outcome yet, or has failed where the copy succeeded. */
+/* Returns whether to replay `copy`, the record that a step had before an operator's retry.
+ *
+ * Suppose that "reserve" and "charge" have succeeded. The operator repeats both, and this time
+ * "reserve" fails. The charge must now be refunded, but the handler reaches that undo only by
+ * replaying the old success of "reserve". So a success is preferred to a failure, and the copy to a
+ * record without an outcome. */
 bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_record *current)
 {
     return current->state != JOBQ_STEP_DONE &&
@@ -218,8 +227,8 @@ bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_rec
 }
 
 /* Derives the idempotency key that a step passes to external services, which is the same in every
- * run. `occurrence` tells apart steps of the same name. `generation` changes the key after an undo,
- * or a payment provider would ignore a new charge after a refund as a duplicate.
+ * run. Only an undo changes it, through `generation`. A payment provider would otherwise ignore a
+ * new charge after a refund as a duplicate.
  *
  * The key is a name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept
  * only UUIDs or short keys. Do not change the formula: unfinished jobs would get new keys. */

@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the option preload=false, with which each child of a pool loads the application itself
- * by executing the worker's command line. exec discards the pool's shared memory (ipc/shm.h), so
- * that memory is passed in a file:
+ * Implements the option preload=false, with which each child process of a worker loads the
+ * application itself, by executing the worker's command line.
+ *
+ * A child runs jobs. It talks to the master, which supervises it, and to the dispatcher, which
+ * fetches its jobs, through shared memory (ipc/shm.h), and wakes them by writing to their pipes.
+ * exec discards memory but can keep descriptors, so the memory is passed in a file:
  *
  * 1. The master process moves the memory into the file (jobq__spawn_prepare).
  * 2. A forked child executes the command (jobq__spawn_exec).
  * 3. The new program maps the inherited file (jobq__spawn_attach).
  *
- * The file contains a one-page header, the control block (the pool's common state), one slot (state
- * and ring buffers) per child, the buffers for large job bodies, and those for large results.
+ * A child's "slot" has its state and its ring buffers of jobs and results. For two children, the
+ * file contains:
+ *
+ *     first page   file_header, from which step 3 learns the sizes and the pipes' descriptors
+ *     mapping 1    the control block (the state of the whole worker), slot 0, slot 1
+ *     mapping 2    two buffers for job bodies that are too large for a ring buffer
+ *     mapping 3    two buffers for such results
  */
 #include "worker/common/spawn.h"
 
@@ -99,8 +107,8 @@ static bool copy_to_file(int fd, const jobq__shared *shared)
     return ok;
 }
 
-/* Writes the header and the shared memory to the file, and maps the file in place of that
- * memory. */
+/* Writes the header and the shared memory to the file, and maps the file in place of that memory.
+ * The file can get its full size last, because nothing accesses the mappings before then. */
 static bool move_to_file(int fd, file_header *header)
 {
     off_t size;
@@ -133,7 +141,8 @@ int jobq__spawn_prepare(const jobq_worker *worker)
     return JOBQ_EIO;
 }
 
-/* Sets FD_CLOEXEC, or clears it with 0, on the wakeup pipes that the slot's child uses. */
+/* Sets FD_CLOEXEC, or clears it with 0, on the pipe ends that a child needs: the write ends that
+ * wake the master and the dispatcher, and both ends of its own pipe, if it has one. */
 static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
 {
     fcntl(shared->master_wakeup[1], F_SETFD, flags);

@@ -1,8 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""Keeps the Unix signal handlers that a job installs from affecting later jobs in its process.
+"""Manages the Unix signal handlers of a process that runs jobs.
 
-The C library restores timers, the signal mask and the handlers that the kernel knows. Python has
-its own table of handlers, which is restored here.
+- save() and restore() keep the handlers that one job installs from affecting the next.
+- enable_traces() uses a signal to get a stack trace from a dying process.
+- guard() keeps the application's handlers from raising exceptions in the worker's own code.
+
+There are two tables of handlers, the kernel's and Python's. signal.signal() writes both, but
+getsignal() reads only Python's. The C library (`core`) writes only the kernel's, so they can
+disagree. For example, a worker's child ignores SIGTERM, while Python still lists the handler that
+the child has inherited. Passing that handler to signal.signal() would put it back into effect.
 """
 from __future__ import annotations
 
@@ -27,14 +33,15 @@ def handlers() -> list[Any]:
 
 
 def save() -> tuple[Any, ...]:
-    """Returns each signal followed by its handler, as _core.has_signal_handlers() takes them."""
+    """Returns Python's table as (signal, handler, signal, handler, ...)."""
     return tuple(chain.from_iterable(zip(_SIGNALS, handlers(), strict=True)))
 
 
 def restore(core: _core.Worker, saved: tuple[Any, ...]) -> tuple[Any, ...]:
     """Reinstalls the handlers from save(), and returns the snapshot to use from now on.
 
-    No other job may be running.
+    core.reset_signals() restores the kernel's table, the timers and the signal mask. The loop
+    restores Python's table. No other job may be running.
     """
     core.reset_signals()  # first, so that a pending alarm cannot kill the process
     for number, handler in zip(saved[::2], saved[1::2], strict=True):
@@ -68,9 +75,8 @@ def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:
 
     Elsewhere, an exception would lose the job that the child is starting or finishing.
 
-    `inherited` is the result of handlers() at the child's start. The C library has disabled the
-    signals in `ignored`, although Python still lists their inherited handlers. Those are skipped,
-    because wrapping them would enable them again.
+    `inherited` is Python's table at the child's start. A signal in `ignored`, such as SIGTERM, must
+    stay ignored, so it is skipped unless the application has installed a new handler since.
     """
     for number, before, handler in zip(_SIGNALS, inherited, handlers(), strict=True):
         if callable(handler) and not (number in ignored and handler is before):

@@ -2,13 +2,19 @@
 # mypy: disable-error-code="import"
 """Passes tags and an origin from a running task to the tasks that it publishes.
 
-If export(user=7) publishes upload(file), then erasing the data of user 7 must also find `upload`.
-Its job therefore gets the parent's tags and an origin: the parent's id followed by hashes of the
-parent's arguments, as in "PARENT_ID HASH HASH".
+An operator erases a person's jobs by tag or by argument, such as user=7. If export(user=7)
+publishes upload(file), that must also find `upload`, even when `export` is long gone. `upload`
+therefore inherits its parent's tags, and gets the origin "EXPORT_ID HASH(user=7)". The arguments
+are hashed so that they can be matched without copying personal data.
 
-The body of a chord is published by whichever member ends last, so it inherits only what all members
-have in common. Only their producer sees all of them. It keeps the common tags and hashes in a
-record in the result backend, under the id "chord:GROUP_ID", until the body is published.
+A chord's body is published by whichever member (task of its header) ends last, but belongs to all
+of them. It inherits only what they have in common, which is kept in a record in the result backend.
+For chord([export.s(user=7, part=1), export.s(user=7, part=2)], merge.s()):
+
+    published   by                the record "chord:GROUP_ID"
+    part 1      the application   is written with HASH(user=7) and HASH(part=1)
+    part 2      the application   is reduced to HASH(user=7)
+    merge       the last member   is read to make the origin of `merge`, and then deleted
 """
 from __future__ import annotations
 

@@ -1,23 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
--- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Workers call
--- maintain(). The three steps are in promote.sql, rescue.sql and purge.sql.
+-- The work that becomes due as time passes. Workers call maintain(), which has three steps:
 --
--- Earlier calls have handled everything that was due up to the time `due_mark`. Scans start there,
--- to skip the deleted rows that vacuum has not removed yet.
+-- 1. Promote: delayed jobs that are due become ready (promote.sql).
+-- 2. Rescue: the jobs of a worker whose lease has expired become ready again (rescue.sql).
+-- 3. Purge: done and dead jobs are deleted at their time keep_until (purge.sql).
+--
+-- Steps 1 and 3 scan an index by time. Its start is full of deleted rows until vacuum runs, so they
+-- skip everything up to due_mark, a time that the caller keeps (scan_start.c):
+--
+--   12:00:05  A call handles all due work. The caller sets due_mark a second back, to 12:00:04.
+--   12:00:06  A slow transaction commits job A, due at 12:00:03. Scans from due_mark miss it.
+--   12:00:07  The caller passes -1 for a periodic full scan, which finds A.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Promotes due jobs, rescues the jobs of expired workers and purges expired jobs, up to max_jobs in
--- total.
+-- Handles up to max_jobs jobs in total. Without may_rescue, it skips step 2.
 --
--- The caller encodes the history entry for a crash, but cannot know which worker has died. It
--- passes the bytes before and after the worker's id as entry_head and entry_tail.
+-- A rescued job counts as crashed if it had started, or was rescued max_stalls times in a row
+-- before starting. Its history then gets an entry: entry_head, the worker's id and entry_tail.
 --
--- elapsed_us is how long the search for work took. The caller sometimes resets due_mark, to find
--- jobs that were committed late. The slower that search is, the less often it does so.
+-- elapsed_us is how long the search for work took. The caller makes slow full scans less often.
 CREATE OR REPLACE FUNCTION @.maintain(
     max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
     due_mark bigint,
@@ -43,6 +47,7 @@ BEGIN
 
     handled := @.promote_delayed(max_jobs, due_mark, now_ms);
 
+    -- rescue_time() is the lease's expiry, but at least one lease period after the server's start.
     FOR dead_worker IN
         SELECT worker.key, convert_to(worker.id, 'UTF8') AS id
         FROM @.worker AS worker
@@ -79,9 +84,8 @@ BEGIN
     );
 END $$;
 
--- Returns when maintenance has work next, or NULL. That is the first expiry of a lease (with
--- include_leases), due time of a delayed job, or end of a retention. A job that waits for a unique
--- key (is_successor) does not count.
+-- Returns the earliest time at which one of the three steps has work, or NULL. An idle worker also
+-- asks this, and passes its id as except_worker to leave out its own lease.
 CREATE OR REPLACE FUNCTION @.next_due(
     include_leases boolean, except_worker text, due_mark bigint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -92,6 +96,7 @@ BEGIN
             FROM @.worker AS worker
             WHERE include_leases
                 AND worker.id IS DISTINCT FROM except_worker
+                -- A lease that has already expired counts only while there are jobs to rescue.
                 AND (
                     worker.lease_expires_at > now_ms
                     OR EXISTS (
@@ -104,6 +109,7 @@ BEGIN
         (
             SELECT delayed.due
             FROM @.delayed AS delayed
+            -- A successor waits for another job's unique key, so time alone does not make it ready.
             WHERE NOT delayed.is_successor
                 AND delayed.due > due_mark
             ORDER BY delayed.due
