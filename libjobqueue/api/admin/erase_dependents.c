@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. If such a job was
- * part of a flow (a chain, batch or graph) that remains, this module reports the jobs that depended
- * on it. Only the operator can know whether they belong to the same person. There are three kinds:
+ * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This file warns
+ * about the remaining jobs that depended on them, because only the operator can know whether those
+ * belong to the same person. It deletes nothing: jobq__action_skip adds a message to the report.
  *
- * - jobs and callbacks that waited for the erased job, and will now never run;
- * - jobs that ran after it, and may have received its result;
- * - a parent job that started it as a child job, and has stored its outcome.
+ * Dependencies exist within a "flow", a chain, batch or graph. Its jobs ("members") and callbacks
+ * are numbered by an index, and its records are stored with one queue, its `home`. Suppose that
+ * Export is erased from the chain Export(user_id=42), Send(file=7):
  *
- * The jobs of a flow are its "members". The flow's records are stored with one queue, its `home`,
- * and have each dependency twice. For the chain A, B:
+ * - If Export had not completed, Send is "stuck": it will never be enqueued. It is found through
+ *   Export's "node", the record that lists the members that wait for Export.
+ * - If Export had completed, Send may have received its result. The node is gone by then, so Send
+ *   is found through the flow's "outline", which keeps the dependencies of every member.
  *
- * - The "node" of A lists B as a dependent. It exists only until A completes.
- * - The "outline" entry of B lists A as a dependency. It remains after they complete.
+ * A flow can also be a batch of child jobs. Their parent is reported if it has stored the outcome
+ * of an erased child.
  */
 #include "api/admin/erase_dependents.h"
 
@@ -24,8 +26,8 @@ static bool is_unqueued(jobq__txn *txn, jobq_slice flow, int64_t index)
     return jobq__node_has_unqueued_job(jobq__node_get(txn, flow, index));
 }
 
-/* Whether one of the flow's callbacks has become due but was never enqueued. That happens if the
- * erasure of a member ends the flow, because an erasure runs no callbacks. */
+/* Whether a callback is stuck: it is due, but was never enqueued. That happens if erasing a member
+ * ends the flow, because an erasure runs no callbacks. */
 static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
@@ -41,7 +43,7 @@ static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
     return false;
 }
 
-/* Whether a member that depends on `member` has not been enqueued. */
+/* Whether another member is stuck behind this erased one. */
 static bool has_waiting_dependent(jobq__txn *txn, const jobq__erased_member *member)
 {
     const jobq_slice dependents = jobq__node_get(txn, member->flow.id, member->index).dependents;
@@ -85,11 +87,10 @@ static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_s
     return false;
 }
 
-/* Reports the members that ran after an erased member. In the chain A, B, the job B may have
- * received the result of A, and so may have the person's data without matching the filter.
+/* Reports the members that ran after an erased member, as Send did after Export.
  *
- * An erasure by tag needs no report: B has inherited the tag of A unless it belongs to someone
- * else. The members of a batch do not depend on each other. */
+ * An erasure by tag needs no report: Send has inherited the tag of Export unless it belongs to
+ * someone else. Nor does a batch, whose members do not depend on each other. */
 static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
                                        const jobq__flow_summary *summary)
 {
@@ -107,7 +108,7 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
             continue;
         result = jobq__member_result_get(txn, jobq__member_result_key(txn, flow, entry.key, i));
         if (jobq__result_is_erased_or_skipped(result))
-            continue;
+            continue; /* this member was erased too, or never ran */
         jobq__member_id(flow, i, entry.queue, id);
         jobq__action_skip(
             erasure->run,
@@ -117,8 +118,8 @@ static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
     }
 }
 
-/* Reports the dependents in one flow. The search ends at the first "stuck" job, one that will never
- * run, because the operator is then told to delete the whole flow. */
+/* Reports the dependents in one flow. The search ends at the first stuck job, because the operator
+ * is then told to delete the whole flow. */
 int jobq__erasure_report_dependents(jobq__erasure *erasure, jobq_slice home,
                                     const jobq__flow_summary *summary)
 {

@@ -4,15 +4,17 @@
  * the data derived from them, for example after a GDPR request. A job "matches" if it fits the
  * operator's filter, such as the tag user:42.
  *
- * An erasure first collects sets of job ids: the jobs to erase, and those that must be kept because
- * deleting them would harm other work. It then deletes the former and reports the latter.
+ * An erasure first sorts job ids into sets. Suppose that user 42 has the job Order and the chain
+ * [Export, Send], of which only Export has been enqueued:
  *
- * One such pass over the store is a "round". If workers are running, a second round removes what
- * they have stored meanwhile.
+ *     matched    Export, Order           they match, and were found in the queues
+ *     in_flows   Send                    it matches, and was found in the chain's records
+ *     derived    the chain's callbacks   they need not match, but go with the erased jobs
+ *     kept       Order                   it must stay, because it may have to refund a charge
  *
- * The "eraser" is not this operation, but a plug-in for it: callbacks from a framework's adapter
- * that understand its payloads. The first job of a Laravel chain, for example, embeds the later
- * jobs in its payload, and only Laravel's eraser can list them.
+ * It then deletes the jobs of the first three sets, except for the kept ones, which it reports. One
+ * such pass is a "round". If workers are running, a second round removes what they stored
+ * meanwhile.
  */
 #ifndef JOBQ_API_ADMIN_ERASURE_H
 #define JOBQ_API_ADMIN_ERASURE_H
@@ -23,7 +25,8 @@
 
 /* Why an erasure keeps a job. */
 typedef enum {
-    /* Its payload embeds later jobs. */
+    /* Its payload embeds later jobs, as in a Laravel chain. Only the framework's adapter can list
+     * them, through a set of callbacks called the "eraser". */
     JOBQ__KEPT_NEEDS_ERASER,  /* the eraser is unavailable or has failed */
     JOBQ__KEPT_EMBEDS_OTHERS, /* it matches, but its payload has later jobs that do not */
     JOBQ__KEPT_EMBEDS_MATCH,  /* it is someone else's, but its payload has a matching job */
@@ -49,8 +52,8 @@ typedef struct {
     /* The child jobs, callbacks and chords of the erased jobs, which are erased with them. Some of
      * these ids may belong to no existing job. */
     jobq__id_set derived;
-    /* Names, not ids. If a search for an address has matched the argument "email", this has
-     * "email". A related job with another value for it is then known to be someone else's. */
+    /* The names of the arguments that have matched. If a search for "ann@x.org" has found it in the
+     * argument "email", a related job with email="bob@x.org" is known to be someone else's. */
     jobq__id_set argument_names;
     /* When a task fails, Celery also stores its error as the result of the rest of its chain and of
      * its chord. These are the ids of such results, which are erased with the failed task. */

@@ -2,28 +2,29 @@
  *
  * Lets "jobqueue retry" refuse a child job whose parent no longer needs its result.
  *
- * A parent starts a batch of children and waits for them in a "call", which is a kind of step. A
- * step is a named part of a handler whose outcome is stored, so that a later run replays the
- * outcome instead of repeating the work. The stored call therefore shows whether the parent's next
- * run will wait again.
+ * Suppose that the job Album starts three Resize jobs and waits for them. That is a "call". One
+ * Resize dies, Album dies too, and an operator retries both. Album's handler then runs from the
+ * top, but skips the parts ("steps") whose outcome is stored. A call is such a step, so its record
+ * shows whether Album will wait for that Resize again:
  *
- * A step may have an "undo", a function that compensates it, as in a saga. Steps and undos are
- * recorded in the job's "attachments", the key-value pairs that are stored with it.
+ *     the call                                                   Album waits again
+ *     failed, and no other step followed                         yes
+ *     failed, but Album caught the error and began another step  no, it gets the same error
+ *     is unfinished, and a child's outcome is missing            yes
+ *     is unfinished, but all outcomes have arrived               no, it uses those
+ *     succeeded                                                  no
  *
- * Below, `flow` is the id of the batch, and `generation` counts how often the parent has reopened
- * it.
+ * All this is read from the parent's "attachments", the key-value pairs that are stored with it.
+ * `flow` is the id of the batch of children. `generation` increases whenever a retried parent waits
+ * for that batch again, so that it ignores the outcomes from before the retry.
  */
 #include "api/admin/retry_child.h"
 
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/undos.h"
 
-/* Whether the parent has already been sent a final outcome for every child. Its next run then ends
- * the call with those outcomes instead of waiting.
- *
- * The outcomes arrive in one attachment, the "report". A child that was stopped with its parent,
- * for example by a cancellation, is listed there as RUNNING, because a retried parent resumes
- * it. */
+/* The children's outcomes arrive together, in an attachment called the "report". A child that is
+ * listed there as RUNNING has none: it was stopped with its parent, and a retry resumes it. */
 static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice flow,
                                    int64_t generation)
 {
@@ -43,8 +44,9 @@ static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice fl
     return false;
 }
 
-/* Whether undoing keeps the parent from returning to these children. Either the parent still has
- * undos to run, or the call itself was undone and will start new children. */
+/* A parent that gives up may reverse its steps by running their "undos", as in a saga. Returns
+ * whether that keeps it from these children: it still has undos to run, or this call was undone and
+ * will start new children. */
 static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
 {
     const jobq_slice undo = jobq__step_attachment_find(
@@ -71,10 +73,10 @@ int jobq__steps_will_wait_for_children(jobq__store *store, const jobq_record *jo
 
         if (!is_this_call || is_ended_by_undos(&undos, &step))
             continue;
-        /* A failed call runs again, unless the handler has gone on to other steps. An unfinished
-         * call keeps waiting, unless its outcomes have arrived. */
+        /* See the table above. failed_in_fence is the number of the run in which the call failed,
+         * and becomes 0 when the handler begins another step. */
         if (jobq__step_has_failed(&step.record))
-            will_wait = step.record.failed_in_fence != 0; /* cleared when the handler goes on */
+            will_wait = step.record.failed_in_fence != 0;
         else if (step.record.state != JOBQ_STEP_DONE)
             will_wait = !has_all_child_outcomes(&stored, flow, generation);
     }

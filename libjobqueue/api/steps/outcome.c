@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores what a step's running function reports through the binding (the PHP or Python extension).
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
+ * Stores the result, failure or checkpoint of a step's function, as reported by the binding (the
+ * PHP or Python extension). A step is a named part of a handler with a stored record, so that a
+ * later run of the job does not repeat it. For a step "import":
  *
- * - jobq_job_step_done: the function has returned a result.
- * - jobq_job_step_failed: it has thrown. The job is "suspended" for the step's backoff: its run
- *   ends, and it goes back to the queue without using one of its own tries.
- * - jobq_job_step_checkpoint: it has reached a cursor, such as a row number, from which a later try
- *   can continue.
+ *     run  the function        the binding calls          the stored record
+ *     1    reaches row 500     jobq_job_step_checkpoint   RUNNING, cursor 500
+ *     1    throws              jobq_job_step_failed       RUNNING, cursor 500, 1 failure
+ *     2    resumes, returns 9  jobq_job_step_done         DONE, result 9
  *
- * Each finds `begun`, this run's state of the step, changes a copy of its record, and stores that.
- * A write resets the job's own tries and timeout, unless it is marked `makes_no_progress`.
+ * A step has its own tries and backoff. Between these runs the job is "suspended": it waits in the
+ * queue without using one of the job's tries. Storing a record even resets the job's tries and
+ * timeout, unless the write is marked `makes_no_progress`.
+ *
+ * `step` is the binding's view of the step, and `begun` is the library's state of it in this run.
+ * Each call changes a copy of begun->record, stores the copy, and then updates `step`.
+ *
+ * The same calls serve an "undo", a function that reverses a step as a refund reverses a charge.
  */
 #include <string.h>
 

@@ -1,27 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Supports pauses and limits that apply only to some jobs of a queue, such as those with one name.
+ * Lets the code that applies limits (doc/internals/coordination.md) rearrange waiting jobs. It
+ * first "peeks" at some jobs without a lock, and then moves those that have not changed since.
  *
- * A job that waits for a limit is "blocked". It waits in a list called a lane, until it is
- * "admitted" and becomes ready. Normally each group of jobs, such as a customer, has one lane.
+ * A job that waits for a limit is "blocked", and has a row in jobqueue_blocked. These rows form
+ * lists called "lanes", normally one per group, such as a customer. When the limit has room, the
+ * first job of a lane is "admitted": it counts against the limit, and moves to jobqueue_ready.
  *
- * Suppose that the job name SendMail is paused. A SendMail job at the front of a lane would hold up
- * that customer's other jobs. The code that applies limits (doc/internals/coordination.md)
- * therefore gives it a separate lane, with the two operations of this file:
+ * Jobs in both states may have to move:
  *
- * 1. A peek reads the first jobs of some lanes, without taking a lock.
- * 2. A move puts one of these jobs into another lane, unless it has changed since the peek.
- *
- * The same two steps can block an admitted job again. That frees its place in a limit when jobs of
- * a higher priority keep it from starting.
+ * - Blocked: a customer's lane has [SendMail, Export], and the name SendMail is paused. SendMail
+ *   moves to a separate lane, so that Export can be admitted.
+ * - Admitted: Export has priority 0, and the workers are busy with priority 5. It would use up its
+ *   limit without running, so it moves back into its lane.
  */
 #include "driver/sqlite/sql/queries/entries.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Runs one query for each range of the request. A range asks for the first blocked jobs of its lane
- * or, if the lane is NULL, for the admitted jobs below a priority. The rows carry the index `i` of
- * their range. */
+/* A peek is a list of requests, its "ranges". One with a lane asks for that lane's first jobs. One
+ * without asks for the admitted jobs below a priority. Each row repeats `i`, so that
+ * jobq__sql_read_peeked_jobs can add it to the right range. */
 static int peek_ranges(sqlite_store *store, jobq_peek *peek)
 {
     int64_t queue;

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserves jobs for a worker by merging the first entries of two sorted tables: jobqueue_ready, and
- * jobqueue_rescued for jobs recovered from workers whose lease expired. It always takes a prefix of
- * each table, so one INSERT and one DELETE move that table's entries to jobqueue_reserved.
+ * Reserves jobs for a worker. This is the second half of an "exchange", the transaction that
+ * acknowledges finished jobs and fetches new ones (exchange.c).
  *
- * A jobq_exchange is a worker's request to acknowledge finished jobs and fetch new ones, in one
- * transaction (exchange.c). This file does the fetching. The worker asks for at most `want` jobs
- * and `want_bytes` of payload (no byte limit if 0). Only `want_rescued` of the jobs may be rescued
- * ones, because such a job may be what crashed its previous worker. The separate table lets a fetch
- * skip any further rescued jobs.
+ * A job's row stays in jobqueue_job. Reserving it only moves a small "entry" to jobqueue_reserved,
+ * from one of two sorted tables: jobqueue_ready, or jobqueue_rescued if the lease of its last
+ * worker expired. A rescued job may have crashed that worker, so a fetch takes at most
+ * `want_rescued` of them. With want = 4, want_rescued = 1, and jobs that sort from A to F:
+ *
+ *                        entries   taken
+ *     jobqueue_ready     A D E F   A D E
+ *     jobqueue_rescued   B C       B
+ *
+ * The two tables are merged, so the worker gets A B D E. The entries taken are always the first of
+ * their table, so one INSERT and one DELETE per table move them all.
  */
 #include "driver/sqlite/sql/queries/repair.sql.inc"
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
@@ -55,7 +60,7 @@ typedef struct {
     size_t count, bytes, rescued_count; /* reserved so far */
 } fetch_state;
 
-/* The first job is always taken, whatever its size. */
+/* `want_bytes` limits the total payload, unless it is 0. The first job is always taken. */
 static bool wants_more(const fetch_state *state)
 {
     const jobq_exchange *exchange = state->exchange;
@@ -156,7 +161,7 @@ static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue_name)
     job->state = JOBQ_RESERVED;
     /* Only the MySQL driver needs uses_journal in its tokens. */
     job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
-    /* Count this delivery. The stored values are incremented only when the reservation ends. */
+    /* Count this delivery in the worker's copy. The row is updated when the reservation ends. */
     job->counters.deliveries++;
     job->fence++;
 

@@ -1,37 +1,39 @@
 /* SPDX-License-Identifier: MIT
  *
- * Marks the fetched jobs that a pause or limit for particular jobs keeps from starting. Such a job
- * is "held", and the worker gives it back to the store. There it waits until it is "admitted":
- * counted against its limits and made ready.
+ * Finds the fetched jobs that must not start because of a pause or limit (a "rule") for only some
+ * jobs of their queue. Workers do fetch such jobs, because producers do not know the rules.
  *
- * A pause or limit (a "rule") can apply to only the jobs with some name, tag or argument, its
- * "selector". Suppose that the name SendMail has a limit. The SendMail jobs of customer 42 must not
- * delay that customer's other jobs, so they wait in a list of their own, called a "lane". Its name
- * is the group "42" with the selectors as a suffix, and is stored in record->group. Jobs that were
- * pushed without a group use JOBQ__DEFAULT_GROUP.
+ * Suppose that the job name SendMail has a rate limit. The name, tag or argument by which a rule
+ * chooses its jobs is its "selector". A SendMail job is then fetched twice:
+ *
+ * 1. The first time, this file marks it as "held", and the worker gives it back to the store.
+ * 2. There it waits in a list, a "lane". A lane's name is the jobs' group (such as a customer, or
+ *    else JOBQ__DEFAULT_GROUP) with their selectors as a suffix: here, default group + SendMail.
+ * 3. When the limit has room, the job is counted against it and becomes ready again.
+ * 4. At the second fetch, record->group has the name of that lane. Its suffix proves that the job
+ *    has passed the SendMail limit, so the job starts.
  */
 #include "orchestration/coordinator/hold.h"
 
 #include "orchestration/limits/selectors.h"
 #include "util/error.h"
 
-/* Whether a fetched job that matches `selectors` must not start. Admitted jobs are checked too,
- * because a limit or pause may have been added since their admission. */
+/* Whether a fetched job that matches the set `selectors` must not start. */
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
                     const jobq_record *record, jobq_slice selectors)
 {
-    /* An admission counts a job only against the selectors in its lane's name. If the job matches
-     * any other selector, it has yet to pass that limit. */
+    /* The job has passed only the limits that its lane's suffix names. */
     if (!jobq__selectors_include(jobq__lane_suffix(record->group), selectors))
         return true;
+    /* It has passed them all, but a selector or its group may have been paused since. */
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         if (jobq__rule_for_selector(txn, rules, id).paused_until_ms)
             return true;
     return jobq__group_is_paused(txn, rules, jobq__lane_group(record->group));
 }
 
-/* hold->lane is used only if the job has no group. Any other job returns to the lane that
- * record->group already names (blocking.c). */
+/* hold->lane is for a job that has no lane yet, and so no group. Any other job first returns to the
+ * lane in record->group (blocking.c). */
 static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *record,
                          jobq_slice selectors)
 {
@@ -72,7 +74,7 @@ int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch)
     int rc = 0;
 
     for (size_t i = 0; fetch->status && i < fetch->queue_count && rc == 0; i++) {
-        jobq__txn txn;
+        jobq__txn txn; /* only reads the queue's rules, and remembers an error */
 
         /* A queue without this flag has neither selectors nor paused groups. */
         if (!(fetch->status[i].flags & JOBQ_QUEUE_SELECTIVE))

@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the lines of a worker's log from being mixed with other output, in two ways:
+ * Keeps a worker's lines of output from being cut into each other. There are three outputs, each
+ * with its own buffer (jobq__output):
  *
- * - Destinations that are the same file, as after 2>&1, share one writer.
- * - The dispatcher (the process that fetches jobs and logs them) does not write to the destinations
- *   itself. It "relays" its lines through pipes to its parent, the master, which also writes what
- *   the jobs print.
+ *     output     carries                     callers write to
+ *     out        the worker's log            out
+ *     err        standard error              *err_writer
+ *     children   what jobs print to stdout   *children_writer
+ *
+ * A long line may take several writes, so each file should be written from only one buffer:
+ *
+ * - Two outputs can be the same file. After 2>&1, err_writer therefore points to `out`.
+ * - Two processes have lines to write. The master writes what jobs print, and its child, the
+ *   dispatcher, logs the jobs. The dispatcher therefore "relays" `out` and `err` through pipes to
+ *   the master. If the master dies, the dispatcher writes directly again.
  */
 #include "worker/log/destinations.h"
 
@@ -20,7 +28,6 @@ static bool can_share_writer(const jobq__output *a, const jobq__output *b)
            !b->callback;
 }
 
-/* Outputs to the same file share a writer, so that long lines are not interleaved. */
 void jobq__destinations_assign_writers(jobq__destinations *to)
 {
     to->children_writer = can_share_writer(&to->children, &to->out) ? &to->out : &to->children;
@@ -37,6 +44,7 @@ static void redirect_to_pipe(jobq__output *out, jobq__output *direct, int fd)
 {
     *direct = *out;
     jobq__output_init(out, fd);
+    /* A full buffer drops lines. The notice about that keeps its format. */
     out->format_dropped = direct->format_dropped;
     out->format_user_data = direct->format_user_data;
 }

@@ -4,8 +4,15 @@
  * fetches jobs. policy.c then chooses the next actions from that snapshot alone. policy.h describes
  * each field.
  *
- * A job is first `prefetched` (reserved), then `assigned` to a process that runs it, and finally
- * `unsettled` until its outcome is stored.
+ * The snapshot counts the worker's jobs by their stage:
+ *
+ *     prefetched   reserved in the store, but not sent to a child process yet
+ *     assigned     sent to a child process, which runs it
+ *     unsettled    in the list jobs->ended, until its outcome is stored
+ *
+ * Suppose that three jobs are unsettled during an outage. A has succeeded. B has failed, and its
+ * write was put off because its row was locked. C never started, and is only being given back. Then
+ * `postponed` is 1 (B), and `unsaved_results`, the outcomes that an exit would lose, is 2 (A, B).
  */
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/event_queue.h"
@@ -17,9 +24,10 @@
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* Whether the worker has no jobs and can fetch none. The queues also count as empty while they are
- * paused, or while a listener of the application's `looping` event forbids (vetoes) new jobs.
- * round_pending means that a schedule, batch or limit may be about to make jobs ready. */
+/* Whether the worker has no jobs and can expect none. Of the flags in input->fetch:
+ * - vetoed: the application's `looping` listeners refuse new jobs.
+ * - ready_jobs_locked: the queues only look empty, because the last fetch skipped locked rows.
+ * - round_pending: a schedule, batch or limit may be about to make jobs ready. */
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready =
@@ -30,7 +38,7 @@ static bool is_idle(const jobq__policy_input *input)
            input->jobs.unsettled == 0 && !input->fetch.round_pending;
 }
 
-/* Counts the ended jobs, except those that are only being returned unstarted. */
+/* Counts the unsaved results. */
 static int64_t count_results(const jobq__scheduler *scheduler)
 {
     int64_t n = 0;
@@ -63,9 +71,8 @@ static void read_control_block(jobq__scheduler *scheduler)
     input->control.stop = atomic_load(&scheduler->control_block->stop);
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
-    /* A child process has reached a limit at which it is replaced ("recycled"), and the option
-     * recycle_scope says to replace the other processes with it. With the scope "command", the
-     * worker stops as it does for a restart request. */
+    /* A child has reached its job or time limit, and the option recycle_scope says to replace all
+     * processes with it. The scope "command" stops the worker as a restart request does. */
     if (atomic_load(&scheduler->control_block->should_recycle))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
@@ -77,9 +84,8 @@ static void count_unsettled_jobs(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->jobs.postponed = (int64_t)scheduler->jobs->postponed_count; /* by a database lock */
-    /* `unsaved_results` are the outcomes that would be lost if the worker gave up. Counting them
-     * takes a loop, so it is done only while outcomes cannot be stored. */
+    input->jobs.postponed = (int64_t)scheduler->jobs->postponed_count;
+    /* The exact count takes a loop, and matters only while outcomes cannot be stored. */
     input->jobs.unsaved_results = input->outage.failures > 0 || input->jobs.postponed > 0
                                       ? count_results(scheduler)
                                       : input->jobs.unsettled;
@@ -115,6 +121,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran_count;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned_count;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
+    /* These jobs may not run until the store has recorded their start. */
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
 
     /* What else the worker has to do, and when. */

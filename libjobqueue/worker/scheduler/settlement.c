@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the settlements of ended jobs and handles the store's replies. A settlement is the store
- * write that makes a job done, dead or ready again, as decided by the retry policy (the
- * "disposition"). Settlements are sent in an exchange, the store call that also fetches jobs.
+ * Builds the "settlement" of an ended job, the store write that acks or nacks it, and handles the
+ * reply. `inflight` is the worker's record of the job. For a job that throws on its first try:
  *
- * exchange.c calls jobq__settlement_prepare before that call. Afterwards it puts the reply into the
- * job's `status` and calls jobq__settlement_complete. That reports the outcome and frees the job.
+ * 1. inflight->outcome says what happened: it failed.
+ * 2. jobq__settlement_prepare has the retry policy set inflight->disposition, which says what to
+ *    do: retry in 30 s. It builds the settlement from that and the details, such as the error.
+ * 3. exchange.c sends the settlements of several jobs in an "exchange", the store call that also
+ *    fetches jobs. It puts the reply for this job into inflight->status.
+ * 4. jobq__settlement_complete logs the failure and frees `inflight`.
+ *
+ * The same list of writes also carries "updates" of jobs that have not ended, such as their
+ * progress. The end of this file builds those.
  */
 #include "worker/scheduler/settlement.h"
 
@@ -95,8 +101,8 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
                               jobq_settlement *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    /* The steps of a job may have "undos", such as a refund, that must run before the job becomes
-     * dead (undo_check.h). Steps are stored as attachments of the job. */
+    /* A job with stored steps (attachments) may have to "undo" them, as by refunding a charge. The
+     * check below then changes its disposition, so that it runs again before it becomes dead. */
     const bool may_have_steps = delivery->policy.has_attachments || delivery->in_step;
     jobq__ended_delivery ended;
 
@@ -120,8 +126,8 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
 
 /* ---- handling the reply ---------------------------------------------------------------------- */
 
-/* Logs and counts the outcome of an application's job, and starts what must follow if the job is
- * now dead: its `failed` callback and its undos. */
+/* Logs and counts the outcome of an application's job. If the job is now dead, this also has the
+ * worker fetch the hook job for its `failed` callback. */
 static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
@@ -129,6 +135,7 @@ static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inf
         inflight->ran_us = -1; /* report no duration */
     jobq__report_settlement(scheduler, inflight);
     jobq__hooks_poll_if_inserted(scheduler, inflight);
+    /* The job died without its undos. They must run after all if it was cancelled meanwhile. */
     if (inflight->disposition.leaves_undos && inflight->status == 0)
         jobq__undo_check_after_death(scheduler, inflight->delivery->id);
 }
@@ -154,6 +161,7 @@ void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
     while (scheduler->jobs->ended.first) {
         jobq__inflight *inflight = scheduler->jobs->ended.first;
 
+        /* An earlier exchange may have stored the outcome and only lost its reply. */
         inflight->status = inflight->maybe_settled ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
         jobq__settlement_complete(scheduler, inflight);
     }

@@ -1,7 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs. A waiting (ready, delayed or blocked) job becomes dead at once. A reserved job may
--- be running, so the script only stores a cancel request, on which the job's worker acts.
+-- Cancels jobs. What that takes depends on where a job is stored, its "location":
+--
+--   state              stored as                     location     cancelling it
+--   delayed, blocked   a record in the hash :jobs    IN_RECORDS   makes it dead
+--   ready              entry 1700-0 of stream :p5    "5:1700-0"   makes it dead
+--   reserved           the same, held by a worker    "5:1700-0"   stores a request for the worker
+--
+-- The 5 is the job's priority. "Blocked" means held up by a concurrency or rate limit, and the jobs
+-- of the first two rows are "waiting".
+--
+-- Redis cannot change a stream entry. Later facts about its job are therefore in two hashes, under
+-- its location: the cancel request and progress in :delivery, and the crash counts in :rescued.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the request for reserved jobs: 0 none, 1 soft (the handler is asked to stop),
@@ -12,8 +22,8 @@
 --   ARGV[5]    1 to treat waiting jobs as not found, when the caller only wants to stop a run
 --   ARGV[6]    1 to remove the requests of reserved jobs instead, so that a cancelled job can run
 --              once more to compensate its steps
---   ARGV[7]    1 to treat jobs with attachments (saved step results or signals) as not found. The
---              caller saw none, and must look again at a job that has saved a step since.
+--   ARGV[7]    1 to treat jobs with attachments (saved step results or signals) as not found, so
+--              that the caller can first check them for steps to compensate
 --   ARGV[8..]  for each job:
 --                - its id
 --                - its retention as a dead job in milliseconds (0: unlimited)
@@ -24,9 +34,6 @@
 --   JOBQ_OK         it is now dead or deleted
 --   JOBQ_EEXISTS    it is reserved; this is no failure, and any request was stored
 --   JOBQ_ENOTFOUND  it is missing, finished or skipped
---
--- A ready or reserved job is an "entry" in the stream of its priority, and its location is
--- "priority:entry id". Any other job is a "record" in the hash :jobs, with the location IN_RECORDS.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -104,8 +111,8 @@ local function cancel_record(target)
     return JOBQ_OK
 end
 
--- A ready job may have run before on a worker that died. Its progress and its crash counts are then
--- stored under its location. They would be deleted with the entry, so they are carried over.
+-- A ready job may have run before, on a worker that died. delete_entry() also deletes the progress
+-- and crash counts of that run, so they are read first and stored with the dead job.
 local function mark_ready_job_dead(target, job, encoded_meta, delivery_count)
     local location = target.location
     local priority, entry_id = split_location(location)

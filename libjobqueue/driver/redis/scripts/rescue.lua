@@ -1,8 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes the jobs of a worker with an expired lease ready again. For each job that the worker had
--- reported as running, this counts as a crash. For the others it counts as a stall: a delivery that
--- was lost before the job started.
+-- Makes the jobs of a worker whose lease has expired ready again.
+--
+-- Jobs are entries of one stream per priority, such as :p5. Each worker is a consumer of these
+-- streams, and its reserved jobs are its pending entries. Redis cannot mark an entry as unread, so
+-- the script hands them to the pseudo-consumer RESCUED, from which other workers claim them.
+--
+-- Suppose that a worker dies while it runs job A and has prefetched job B:
+--
+--   A  counts a "crash", which uses a try. The worker had reported it as running.
+--   B  counts a "stall", which uses none. But a job might kill its worker before it is reported, so
+--      several stalls in a row count as a crash.
+--
+-- The worker's report is in the hash :worker:ID, and its lease in the sorted set :workers.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
@@ -74,7 +84,6 @@ local function rescue_job(priority, entry_id, delivery_count)
         end
     end
 
-    -- RESCUED is a pseudo-consumer that holds the entry until another worker reserves it.
     call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
     rescue_counters = struct.pack('<i8i8', crashes, stalls)
     call('HSET', queue .. ':rescued', location, rescue_counters)
