@@ -19,8 +19,17 @@ use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
  * Messenger's own transports store a new envelope for each retry, with stamps for the retry count and the last error.
  * jobqueue keeps the original envelope, so this class rebuilds those stamps from the job's counters and history.
  *
- * Messenger cannot see an attempt fail if the process times out or crashes. After such an "abort", the next delivery
- * calls no handler. AbortMiddleware throws an error instead, so that Messenger's retry strategy applies.
+ * Messenger cannot see an attempt fail if its process ends, as at a timeout. The delivery after such an "abort" only
+ * reports it: AbortMiddleware throws instead of calling the handlers, so that Messenger's retry strategy applies. That
+ * delivery replaces the job's lastError, but adds neither a failure nor a history entry. Each row shows what a delivery
+ * finds, the retry count that Messenger gets, and what happens then:
+ *
+ *     delivery  failures  history    lastError                retry count  outcome
+ *     1         0         empty      none                     0            the handler times out
+ *     2         1         timed_out  the timeout              0            the abort is reported, and Messenger retries
+ *     3         1         timed_out  AttemptAbortedException  1            the handler runs again
+ *
+ * Crashes are counted apart from failures, and are reported only once there have been $maxCrashes of them.
  *
  * @internal
  */
@@ -33,10 +42,9 @@ final class EarlierAttempts
      */
     public static function withRetryStamps(Envelope $envelope, Job $job, ?JobInfo $info, ?\Throwable $abort): Envelope
     {
-        // The store has counted an aborted attempt as a failure already, but Messenger is only about to see it. Crashes
-        // (MessageCrashedException) have a counter of their own, so they need no correction.
+        // In delivery 2, `failures` includes the abort that Messenger is only about to see. It never includes crashes.
         $retries = $job->failures - ($abort instanceof AttemptAbortedException ? 1 : 0);
-        // `fence` counts all deliveries, whereas a manual retry of a failed job resets `deliveries` and `failures`. The
+        // `fence` and `deliveries` both count deliveries, but a manual retry of a failed job resets the latter. The
         // message then gets all of its retries again, so the count in its stored envelope is ignored.
         $wasRequeued = $job->fence > $job->deliveries;
         if ($wasRequeued || $retries) {
@@ -70,8 +78,7 @@ final class EarlierAttempts
             );
         }
         $class = $info->lastError['class'] ?? null;
-        // The delivery that reports an abort adds no history entry, so the history still ends with the abort. It does
-        // replace the job's last error, however. If the two classes differ, Messenger has already seen this abort.
+        // This tells delivery 3 from delivery 2: lastError is no longer the error in the history.
         $wasReported = $class !== ($last['class'] ?? null);
         $message = match (true) {
             // Without failures, an abort in the history dates from before a manual retry.

@@ -1,8 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This module
- * deletes their "failure hooks". A hook is an internal job that runs a dead job's `failed`
- * callback. It must be erased too, because it contains the dead job's error message.
+ * Deletes the failure hooks of the jobs that `jobqueue forget` erases to remove a person's data.
+ *
+ * When a job of the queue "mail" dies, a second job is pushed to run its `failed` callback. This
+ * "hook" waits in an internal queue that belongs to "mail". It has the dead job's id, name, tags
+ * and error message, which can be personal data, but not its arguments.
+ *
+ * erase.c has already decided which jobs to erase, say for the filter --tag=user:42. This file goes
+ * through all hooks, and follows that decision:
+ *
+ *     the dead job                           its hook
+ *     is erased                              is deleted
+ *     matches, but has to be kept            stays
+ *     is neither, as it may no longer exist  is deleted if the hook itself matches the filter
  */
 #include "api/admin/erase_hooks.h"
 
@@ -42,8 +52,7 @@ static int is_hook_selected(jobq__erasure *erasure, const jobq_record *hook, job
 
     if (jobq__erasure_erases_job(erasure, job_id))
         return 1;
-    /* The hook of a job that was deleted earlier can still match by its tags or its error message.
-     * It cannot match by an argument, because its payload is not that of the job. */
+    /* A filter on an argument cannot match a hook, which lacks the job's arguments. */
     if (erasure->selection.filter.arg || jobq__erasure_keeps_job(erasure, job_id))
         return 0;
     return jobq__selection_matches_push(&erasure->selection, &contents, hook->enqueued_at_ms);
@@ -87,7 +96,8 @@ static int delete_hooks_in_state(jobq__erasure *erasure, jobq_slice queue, uint8
     return jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
 }
 
-/* Deletes the waiting hooks. With `includes_running`, it also reports the running ones. */
+/* erase.c calls this before it deletes the jobs, and again afterwards in case one has just died.
+ * Only the second call sets `includes_running`, to report the hooks that could not be deleted. */
 int jobq__erasure_delete_hooks(jobq__erasure *erasure, bool includes_running)
 {
     jobq_batch queues = {0};

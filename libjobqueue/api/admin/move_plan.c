@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Plans a "jobqueue move": decides which of the requested jobs may move to the target queue, and in
- * which order. Nothing is changed in the store.
+ * Plans a "jobqueue move" of jobs to another queue, the target. Nothing is changed in the store.
  *
- * Jobs move in the order in which they would have run, because a worker of the target may start the
- * first before the next has arrived.
+ * The caller passes each requested job to jobq__move_plan_add. One that has to stay, such as a job
+ * of a chain, gets a "refusal", the reason to show to the user. jobq__move_plan_finish then:
  *
- * Jobs can have a group, such as a customer. If a group's jobs must run in order, moving only some
- * of them would let the two parts run side by side. Such a group moves as a whole or not at all.
+ * 1. Removes duplicates.
+ * 2. Checks each group of jobs. If the jobs A and B of the customer "acme" must run in order,
+ *    moving only B would let both run at once. Such a group moves as a whole or not at all.
+ * 3. Sorts the jobs in the order in which they would have run, because a worker of the target may
+ *    start the first before the next has arrived.
  */
 #include "api/admin/move_plan.h"
 
@@ -19,9 +21,9 @@
 
 /* Returns the due time that keeps the job's place in the target, which sorts by that time.
  *
- * Suppose that A was pushed at 10:00 and B at 10:01, and that A became due again at 10:05 after a
- * failure. A can still be ahead of B, because the source's limits have let it through ("admitted"
- * it) or put it at the front. The move clears both marks, so A is backdated to 10:00. */
+ * Suppose that A was pushed at 10:00 and B at 10:01. A fails, and its retry is due at 10:05. Only a
+ * flag now keeps A ahead of B: ADMITTED if the queue's limits have already allowed it to run, or
+ * goes_first if it still waits for them. A move clears these flags, so A is backdated to 10:00. */
 static int64_t due_time_in_target(const jobq_record *job)
 {
     const bool is_ahead = (job->admission & JOBQ_ADMISSION_ADMITTED) || job->goes_first;
@@ -33,8 +35,8 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
 {
     const jobq_record *job = info->record;
     const bool is_dead = job->state == JOBQ_DEAD;
-    /* info->group is the group that the application has set, and job->group the one that the limits
-     * use, which may be an internal default. A dead job has no place in its group's order. */
+    /* Order matters within the group that the application has set, info->group, and not for dead
+     * jobs. job->group differs in that a queue with limits may fill in an internal default. */
     const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
     jobq__move_candidate item = {.id = jobq__arena_copy(&plan->strings, job->id.p, job->id.n),
                                  .queue =

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a new flow (a chain, batch or graph of jobs) together with its "alias", a unique name from
- * the application such as "import-42". The alias is a key whose value is the flow's id.
+ * Prevents a flow (a chain, batch or graph of jobs) from being created twice.
  *
- * If two producers race for an alias, only one may win. There are two ways to decide:
+ * With the option id="import-42", a flow gets an "alias": a stored key "import-42" whose value is
+ * the flow's generated id. The caller has prepared the flow's records and jobs in `flow_writes`.
+ * jobq__flow_alias_commit stores them only if it can take the alias, in one of two ways:
  *
- * - store_under_lock, the usual way, checks and writes the alias while the queue is locked.
+ * - store_under_lock, the usual way, locks the queue, checks the alias and writes it.
  * - store_in_view is for a "view", a queue handle that writes within the application's database
- *   transaction. A lock would be held until the application commits, so it uses a compare-and-swap.
+ *   transaction. It would hold that lock until the application commits, so it writes the alias
+ *   with a compare-and-swap instead.
+ *
+ * The lock thus does not keep views out. If A finds "import-42" free under the lock, the view B can
+ * still take it before A commits. A's commit therefore checks that the alias is unchanged. It
+ * fails, and A starts again and finds B's flow.
  *
  * A jobq__txn is a transaction on one queue. It keeps its first error in `error`, and later reads
  * and writes do nothing, so not every call is checked.
@@ -82,8 +88,7 @@ static void store_under_lock(jobq__txn *txn, void *user_data)
     if (alias->is_duplicate)
         return;
 
-    /* A view writes aliases without the lock, so the commit requires that the alias still has the
-     * value that was read here. "" stands for no value. */
+    /* Make the commit fail if a view takes the alias first. "" stands for no value. */
     key = jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, jobq__slice_text(alias->name));
     previous = jobq__txn_get(txn, key);
     txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};

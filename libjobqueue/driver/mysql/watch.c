@@ -4,10 +4,19 @@
  * queue.
  *
  * Work has three sources, each an index sorted by queue: ready jobs, jobs rescued from dead
- * workers, and unprocessed job events (the journal). A page holds the first few entries of each.
- * The next page skips the rest of the queue in which this one ended, so a queue with a million jobs
- * costs one page. SELECT DISTINCT can skip like that too, but with stale statistics it reads every
- * entry.
+ * workers, and job events that await processing. One query, a "page", reads up to 32 entries from
+ * each source, starting after the same queue name. A first page might be:
+ *
+ *     ready jobs    2 of "audit", 30 of "mail"   full: the queues after "mail" are unknown
+ *     rescued jobs  1 of "sms"                   complete
+ *     job events    32 of "video"                full: the queues after "video" are unknown
+ *
+ * The next page starts after "mail", the lowest name at which a full source ended. That skips the
+ * rest of "mail", even if it has a million jobs. "sms" and "video" appear again, which is harmless.
+ * SELECT DISTINCT can skip like that too, but with stale statistics it reads every entry.
+ *
+ * Rows that need no paging have SQL_SOURCE_UNPAGED. For example, the first page also lists all
+ * queues that have a timer due soon.
  */
 #include "driver/watch.h"
 
@@ -20,9 +29,8 @@ enum {
 };
 
 /* Marks the queues in `rows` as having work. A row says in how many ms the work is due, and for how
- * long another process has claimed it. Rows with SQL_SOURCE_UNPAGED, such as the timers of
- * schedules, come all at once. Sets *after_out to the queue after which the next page starts, or to
- * NULL after the last page. */
+ * many more another worker has locked it. Sets *after_out to the queue after which the next page
+ * starts, or to NULL after the last page. */
 static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch,
                      jobq_slice *after_out)
 {
@@ -44,7 +52,6 @@ static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch
         counts[source]++;
     }
 
-    /* A source that filled its page may have more. Continue where the first of those ended. */
     *after_out = jobq__slice(NULL, 0);
     for (size_t i = 0; i < PAGED_SOURCES; i++)
         if (counts[i] == SQL_WORK_PAGE_ROWS &&

@@ -7,8 +7,13 @@
  * - defer_checkpoint: whether it leaves the slow copying of the write-ahead log (WAL) into the
  *   database to a later transaction (checkpoint.c).
  *
- * Long waits for the lock are reported to slow_lock.c, because they keep workers from renewing
- * their leases.
+ * Workers need the same lock to renew their leases on running jobs. If a transaction holds it for
+ * 40 s and leases last 30 s, healthy workers look dead, and their jobs would run twice. A write
+ * transaction therefore calls slow_lock.c, which extends the leases after a long delay:
+ *
+ * - on_lock_acquired does so if this connection has waited long for the lock.
+ * - on_lock_failed makes a failed wait count towards the next one.
+ * - before_lock_release extends them if this connection has itself held the lock for long.
  */
 #include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -54,6 +59,7 @@ static int begin_write(sqlite_store *store, bool full_sync, bool defer_checkpoin
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
+    /* On a nearly full disk, make room by deleting the file that is kept for that purpose. */
     jobq__sqlite_free_reserved_space_if_low(store);
     reset_transaction_state(store);
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Advances flows (chains, batches and graphs of jobs) when their jobs, the "members", end.
+ * Advances flows (chains, batches and graphs) when their jobs, the "members", end.
  *
- * Workers do a queue's background work in "rounds", each of which is one transaction. A round
- * calls jobq__flows_run, at the end of this file, which:
+ * The end of a member only adds an event to its queue's log, the journal. A worker later passes
+ * these events to jobq__flows_run, in one transaction called a "round". That updates the flow's
+ * "summary", which has its state and counters, like a row of Laravel's job_batches table.
  *
- * 1. reads events such as "member 3 is done" from the journal, the queue's event log
- *    (journal.c);
- * 2. loads the "summary", the record with the state and counters, of each flow that they
- *    concern;
- * 3. applies the events, or forwards them if another queue stores the flow;
- * 4. runs the follow-up tasks, such as pushing the next job of a chain (tasks.c);
- * 5. derives each flow's state from its counters, and pushes the callbacks of finished flows
- *    (`then` and `finally`, as in a Laravel batch);
- * 6. stores the summaries, and cancels the jobs of "stopped" (cancelled or abandoned) flows.
+ * The chain Resize -> Upload takes two rounds:
+ *
+ *                        round 1: "Resize is done"   round 2: "Upload is done"
+ *     load_flow          started = 1, done = 0       started = 2, done = 1
+ *     dispatch_event     done = 1                    done = 2
+ *     jobq__tasks_run    pushes Upload; started = 2  finds no successor
+ *     update_state       RUNNING                     DONE
+ *     jobq__tasks_run                                pushes the callbacks `then` and `finally`
+ *     store_flow         saves the summary           saves the summary
+ *
+ * A "task" is follow-up work, such as these pushes. One that is too large for this round, or not
+ * due yet, is deferred: it is stored in a timer, from which a later round resumes it.
  *
  * The `updater` holds the flows and tasks of the round. Functions return no errors, because the
  * transaction (`txn`) keeps the first one.
@@ -71,14 +75,14 @@ static void dispatch_event(jobq__flow_updater *updater, const jobq__pending_flow
         apply_event(updater, flow, &pending->event);
 }
 
-/* Derives the state from the counters, once all events of the round have been applied. If the flow
- * has finished, this also triggers its callbacks and the report to its "parent", the job that has
- * started the members as child jobs, if there is one. */
+/* Derives the state from the counters, once all events of the round have been applied. A "stopped"
+ * flow, one that was cancelled or whose producer has abandoned it, keeps its state. */
 static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
-    /* A flow has finished when no member is queued or running, and none is still to come: from the
-     * producer (is_sealed), as the successor of a done member (notifying), or as a retry. */
+    /* Even if no member is queued or running, more can follow. The producer may still be storing
+     * them (!is_sealed), a task may have yet to push the successors of a done one (notifying), or
+     * dead ones may be about to run again (dead_to_retry). */
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->dead_to_retry <= 0;
     const int64_t member_count = summary->created + summary->added;
@@ -98,7 +102,8 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     }
 
     if (summary->finished_at_ms == 0) { /* it has finished in this round */
-        /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
+        /* A parent is a job that has started this flow and waits for its results. Reporting them
+         * cannot be undone, so that waits for the commit of this round. */
         if (summary->parent.p)
             jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
                              updater->txn->now_ms);

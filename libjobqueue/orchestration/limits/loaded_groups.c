@@ -1,20 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads the stored state of the groups of jobs that one transaction needs.
+ * Chooses and loads the groups of jobs that a worker needs in order to apply a queue's limits.
  *
- * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
- * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
- * each of which is one transaction (`txn`) on the queue's key-value map.
+ * Suppose that each customer's jobs are a group, of which two may run at once. The queue's sorted
+ * key-value map has a record for each busy group, such as "acme: 2 running, 5 waiting". In one
+ * transaction, a "round", a worker updates these records and lets waiting jobs start.
  *
- * A queue can have millions of groups, so a round loads only:
+ * There can be millions of groups, so jobq__groups_load takes only those that have a reason:
  *
- * - those that its timers and its entries of the journal (the queue's event log) mention;
- * - those whose turn is next, from the index keys that next_groups.h has read;
- * - those of the `overtaken` jobs, which must be blocked again in favour of more urgent ones;
- * - one page of all groups, while a scan is in progress.
+ *     source           example of a reason
+ *     a scan           the limit for "customer-*" has changed, so all groups are visited in pages
+ *     round->entries   the queue's event log says that a job of acme has ended
+ *     round->arrivals  acme has new waiting jobs
+ *     round->timers    acme's rate limit allows another job now
+ *     next_groups      acme is next in the index of "runnable" groups, which could start a job
+ *     wait lists       Export jobs have their own limit, and acme is next in line for it
+ *     overtaken        a ready job of acme must wait again, in favour of a more urgent one
  *
- * A group's jobs wait in one or more lines, its "lanes". A lane's name starts with that of its
- * group.
+ * Some sources name a "lane", which is a part of a group's waiting jobs, such as acme's exports.
+ * The whole group is loaded then.
  */
 #include "orchestration/limits/loaded_groups.h"
 
@@ -25,8 +29,8 @@
 
 enum { SCAN_PAGE = 100 }; /* groups per round */
 
-/* When a user changes a group's limit, a journal entry "announces" that group. If it is a prefix,
- * such as "customer-*", any group may be concerned. A scan then loads them, one page per round. */
+/* When a user changes a limit, an entry in the event log "announces" the group to which it applies.
+ * A pattern such as "customer-*" does not tell which groups exist, so it needs a scan. */
 static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_state *queue)
 {
     for (size_t i = 0; i < round->entry_count; i++) {
@@ -37,7 +41,8 @@ static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_s
     }
 }
 
-/* Returns the scan's next page of groups, which is empty if no scan is in progress. */
+/* Returns the scan's next page of groups. queue->scan_from keeps the position between rounds, and
+ * is NULL if no scan is in progress. */
 static jobq_kv_range advance_group_scan(jobq__txn *txn, jobq__queue_state *queue)
 {
     jobq_kv_range page;
@@ -73,7 +78,6 @@ static void add_groups_of_events(jobq__buf *names, const jobq__round *round)
 
         add_group_of(names, entry->group.p ? entry->group : jobq__limits_announced_group(entry));
     }
-    /* Arrivals are the journal entries which say that jobs became blocked. */
     for (size_t i = 0; i < round->arrival_count; i++)
         add_group_of(names, round->arrivals[i].group);
     for (size_t i = 0; i < round->timer_count; i++)
@@ -131,8 +135,8 @@ jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_stat
         add_group_of(&names, overtaken->jobs[i].lane);
     for (size_t i = 0; i < scanned.count; i++)
         add_group_of(&names, jobq__key_group(scanned.items[i].key));
-    /* Jobs that were pushed without a group are in the default group. It has no keys in wait lists,
-     * so every round loads it. */
+    /* Jobs that were pushed without a group are in the default group. The pages of the wait lists
+     * never name it, so every round loads it. */
     if (queue->has_default_group)
         add_group_of(&names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
     if (names.failed)

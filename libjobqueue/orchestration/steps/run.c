@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * What one run of a job knows about its steps. A step is a named part of a handler, such as
- * "charge", whose outcome is stored so that a later run of the job replays it. It may have an
- * "undo", a function that compensates it, such as a refund.
+ * Keeps what one run of a job's handler knows about its steps. A step is a named part of the
+ * handler whose outcome is stored. Every run starts from the top, and skips the finished steps.
  *
- * The records of steps and undos are "attachments", key-value pairs that are stored with the job.
- * So are signals, the values that an application sends to the job. A run reads all attachments at
- * its first step, and keeps a list of the steps that it has begun.
+ * The outcomes are "attachments", key-value pairs that are stored with the job. A key consists of a
+ * type, a name, and an "occurrence" that numbers the uses of that name. For example:
+ *
+ *     STEP    "charge"    0   the result of charging a card
+ *     UNDO    "charge"    0   pending: the charge must be refunded if the job gives up
+ *     STEP    "send"      0   the result of a loop's first iteration
+ *     STEP    "send"      1   the result of its second
+ *     SIGNAL  "approved"  0   a value that the application has sent to the job
+ *
+ * At its first step, a run reads all of these into steps->cache. In contrast, steps->begun starts
+ * empty, and lists only the steps that this run has reached, whether it executes or skips them.
  */
 #include "orchestration/steps/run.h"
 
@@ -95,7 +102,7 @@ int64_t jobq__steps_clock_lag(const jobq_job *job)
     return job->steps->clock.last_call_ms;
 }
 
-/* A name can repeat: a loop that runs "send" three times adds its occurrences 0, 1 and 2. */
+/* Appends the name's next occurrence to steps->begun. Returns NULL if out of memory. */
 jobq__begun_step *jobq__steps_add(jobq_job *job, const char *name)
 {
     struct jobq__steps *steps = job->steps;
@@ -125,8 +132,9 @@ jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
     return job && job->steps && handle < job->steps->begun_count ? job->steps->begun[handle] : NULL;
 }
 
-/* Remembers a failed step, in case the handler catches the failure (failures.h). failed_in_fence is
- * the number of the run in which the step failed, or 0 if the failure was already caught. */
+/* Adds a failed step to steps->failed, unless its failure is final (failed_in_fence is 0). It
+ * becomes final when the handler catches it and goes on to another step. Until then, retrying the
+ * dead job would execute the step again (failures.h). */
 void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
     if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence != 0) {
@@ -135,7 +143,6 @@ void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step
     }
 }
 
-/* Summarizes the job's undos, for example how many are pending (may still have to run). */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out)
 {
     size_t count;
@@ -151,8 +158,9 @@ static bool has_begun_step_of(const jobq_job *job, const jobq__stored_step *undo
     return undo->occurrence < jobq__step_cache_occurrences(&job->steps->cache, undo->name);
 }
 
-/* Finds a step of an earlier run that has a pending undo and that this run has not begun, for
- * example because the handler took another branch. Sets *name_out to its name, or to NULL. */
+/* Sets *name_out to a step that has a pending undo but that this run has not begun, or to NULL. If
+ * run 1 executed "charge" and run 2 takes a branch without it, the job must not succeed: it would
+ * leave a charge of which the handler knows nothing. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 {
     jobq__undos undos = {0};

@@ -18,14 +18,20 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackMiddleware;
 
 /**
- * Calls the handlers of one received message one at a time, for SuspensionBoundary. In Messenger's own loop, a handler
- * that is suspended (paused until a later run, as by Steps::sleep()) would skip the handlers after it.
+ * Calls the handlers of one received message one at a time, for SuspensionBoundary.
  *
- * Two other classes report to this one through the message's JobStamp while a handler is called:
+ * Suppose that OrderPlaced has the handlers Fulfil and Notify. Fulfil uses the service Steps to charge a card, sleep
+ * for a day and ship. Steps::sleep() "suspends" it by unwinding the stack, which would end Messenger's loop over the
+ * handlers and skip Notify. This class therefore calls the middleware handle_message once per handler. HandlerTracker,
+ * the bus's locator of handlers, supplies one each time, and keeps its position in the message's JobStamp:
  *
- * - HandlerTracker, the bus's locator of handlers, sets `handler` to the current one and `nextHandlers` to the rest.
- * - The service Steps sets `stepHandler` to the name of the handler that uses steps; only one may. Steps::fail() keeps
- *   its exception in `explicitFailure`, so that it takes effect even if the handler catches it.
+ *     call  handler  nextHandlers  outcome
+ *     1     Fulfil   [Notify]      is suspended until tomorrow
+ *     2     Notify   []            returns
+ *
+ * Only one handler may use steps, and Steps records its name in the stamp's `stepHandler`. That handler gives up if it
+ * does not catch a step's failure, or if it calls Steps::fail(), which sets `explicitFailure`. Its completed steps are
+ * then undone, here by a refund, before Messenger learns of the failure.
  *
  * @internal
  */
@@ -109,8 +115,8 @@ final class HandlerSequence
     }
 
     /**
-     * A completed step can have an "undo", such as a refund for a charge. If there are any, the job is suspended so
-     * that later runs perform them, and Messenger must not see $failure yet. Otherwise it becomes the first error.
+     * If there are steps to undo, suspends the job so that later runs undo them, and hides $failure from Messenger.
+     * Otherwise, makes $failure the first error.
      */
     private function undoStepsOrReport(\Throwable $failure): void
     {

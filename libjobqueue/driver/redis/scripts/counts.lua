@@ -1,9 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Counts the jobs of a queue. Jobs that are due, or whose lease has expired, count as ready.
+-- Counts the jobs of a queue by state.
 --
--- Ready and reserved jobs share one stream per priority. The reserved ones are the pending entries
--- of workers with a valid lease. Every other state has a sorted set.
+-- Ready and reserved jobs share one stream per priority. An entry that Redis has delivered stays in
+-- the stream, as "pending" for a consumer. This stream has 10 entries, so 10 - 2 jobs are ready:
+--
+--   2 pending for a worker with a valid lease                     reserved
+--   1 pending for a worker whose lease has expired                ready
+--   1 pending for the consumer "requeued", which is not a worker  ready
+--   6 not delivered yet                                           ready
+--
+-- The other jobs are in the sorted sets :delayed, :blocked, :dead and :cancelled. Delayed jobs that
+-- are due count as ready, and cancelled jobs count as dead.
+--
+-- A job that gets another try after a failure is also in the sorted set :retrying. It stays there
+-- while that try runs, so the reserved jobs must be subtracted to get those that wait.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
@@ -13,7 +24,7 @@
 --   - when the oldest ready job became ready (0: none)
 --   - the capacity (0: unlimited)
 --   - how many of the dead jobs were cancelled
---   - how many of the waiting jobs are retrying: waiting for another try after a failure
+--   - how many jobs wait for another try
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -66,8 +77,6 @@ local function inspect_stream(priority)
     return length, oldest, reservations
 end
 
--- Counts the jobs of a reservation that are in :retrying. They stay there while they run, but are
--- not waiting.
 local function count_reserved_retries(priority, reservation)
     local stream = queue .. ':p' .. priority
     local retries = 0
