@@ -18,6 +18,13 @@ use Symfony\Component\Console\Attribute\AsCommand;
  * retried in the dashboard would run twice. jobqueue's store keeps a failed job as a "dead" job, and this command
  * requeues that job itself, which only one client can do.
  *
+ * A $row is what Laravel's failed-job provider (`queue.failer`) returns. requeue() handles three kinds:
+ *
+ *     the job is kept          when                                   a retry
+ *     only as a dead job       the provider is `jobqueue`             requeues the dead job
+ *     only in failed_jobs      it ran on another queue driver         does what Laravel's command does
+ *     in both                  the provider is one of Laravel's       requeues the dead job and deletes the row
+ *
  * If the store refuses a retry, that job remains failed, the others are still retried, and the command fails.
  *
  * @internal
@@ -31,7 +38,7 @@ final class RetryCommand extends Base
         parent::__construct();
     }
 
-    /** Finds a failed job. A cancelled one is only in the store, whatever the failed-job driver. */
+    /** Finds a failed job. A cancelled one is only in the store, whatever the provider. */
     public static function find(Application $app, mixed $id): ?object
     {
         return $app['queue.failer']->find($id) ?? (new FailedJobs($app))->findDead($id);
@@ -104,7 +111,7 @@ final class RetryCommand extends Base
         if (!$this->option('force')) {
             throw new \ValueError("cannot retry job \"$row->id\": " . Batches::refusal($batchId));
         }
-        // The store keeps a message with which it refuses all retries in this batch. Remove it during this retry.
+        // A cancelled batch is also marked in the store, which makes every retry fail. Lift the mark for this one.
         QueueInternals::refuseBatchRetries($driver->native(), $batchId, null);
         try {
             return $this->requeue($driver, $row);
@@ -127,14 +134,12 @@ final class RetryCommand extends Base
     /** Puts the job back on its queue. Returns false if another client has retried or deleted it meanwhile. */
     private function requeue(?Queue $driver, object $row): bool
     {
-        // This $row only describes a dead job in the store, so there is nothing to delete from failed_jobs.
         if (isset($row->isDeadJob)) {
             return $driver->deadJobActions()->retry($row->id);
         }
 
         $failer = $this->laravel['queue.failer'];
         if (!$driver) {
-            // The job belongs to another queue driver, so do what Laravel's command does.
             $this->retryJob($row);
             $failer->forget($row->id);
 
@@ -149,7 +154,7 @@ final class RetryCommand extends Base
             return false;
         }
         if ($failer instanceof FailedJobTable) {
-            // Our provider's forget() also deletes the dead job, which would lose a job that has just failed again.
+            // Its forget() would also delete the dead job, and so lose a job that has already failed again.
             $failer->forgetRow($row->id);
         } else {
             $failer->forget($row->id);

@@ -2,18 +2,18 @@
  *
  * Predicts whether a worker would start a job if it were retried, so that "jobqueue retry" does not
  * count a job that would not run. It mirrors core/job/retry.c and
- * orchestration/flows/start_check.c.
+ * orchestration/flows/start_check.c. The entry point is jobq__retry_check, at the end.
  *
- * A job is refused in these cases (start reading at jobq__retry_check, at the end):
+ * A job is refused in these cases:
  *
  * - Its deadline has passed.
+ * - It is a child job whose parent no longer waits for it.
  * - Its flow (a chain, batch or graph) was cancelled.
- * - It is a child job whose parent no longer waits for it. The children for which a parent waits
- *   together are stored as one flow.
- * - It would only replay a stored failure. A handler can consist of steps, whose outcomes are
- *   stored and replayed in later runs, unless a "fresh" retry discards them (retry_from_step.h).
+ * - It would only repeat a stored failure. A handler can consist of steps, whose outcomes are
+ *   stored and replayed in later runs, unless a "fresh" retry discards them.
  *
- * Each check_* function returns 0, JOBQ_EINVAL for a refusal, or another error code.
+ * One `checker` serves all jobs of a command, and holds its flags and caches. Each check_* function
+ * returns 0, JOBQ_EINVAL for a refusal, or another error code.
  */
 #include "api/admin/retry_check.h"
 
@@ -63,15 +63,16 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
 
 /* ---- child jobs and flows -------------------------------------------------------------------- */
 
-/* A child job passes check_parent in three cases:
+/* Suppose that a step of the job Order starts the child jobs Pack and Bill, and waits for them. The
+ * two are stored as one flow, `children`. Whether Bill may be retried depends on Order:
  *
- * 1. Its parent is waiting for it now.
- * 2. Its parent is dead, but this command retries it too. The parent must then pass all checks
- *    itself, so the check recurses.
- * 3. Its parent has been retried by an earlier command, and has not got back to the wait yet.
+ *     Order                                     Bill is accepted
+ *     is waiting for these children             yes
+ *     is dead, and this command retries it      if Order passes all checks itself
+ *     was retried by an earlier command         yes
+ *     anything else                             no
  *
- * In cases 2 and 3, the parent's stored steps must not be past that wait. `children` is the flow
- * that holds the child and its siblings. */
+ * In the two middle rows, Order's stored steps must also lead it back to the same wait. */
 
 /* Returns 1 if this command also retries the dead parent and keeps its steps, 0 if not, or an error
  * code. A parent that has lost its steps no longer knows its children. */
@@ -89,8 +90,8 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     rc = jobq__retry_check(checker, parent);
     checker->depth--;
 
-    /* The store will refuse the parent's retry if another job has taken its unique key, which is
-     * not known yet. The caller gets the parent's id, so that it can then skip the child too. */
+    /* Order's retry can still fail, if another job has taken its unique key. The caller gets
+     * Order's id, so that it can then skip Bill too. */
     if (record->unique.p)
         jobq__format(checker->ancestor_with_unique_key, JOBQ_ID_SIZE, "%s",
                      (const char *)record->id.p);
@@ -106,8 +107,7 @@ static bool was_retried_manually(const jobq_record *job)
 }
 
 /* For a parent that is not waiting now: returns 1 if it will wait for these children again, 0 if
- * not, or an error code. For example, a child has died and its parent with it, and the user now
- * retries both. */
+ * not, or an error code. */
 static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent,
                            const jobq__flow_summary *children)
 {
@@ -186,9 +186,8 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                              jobq_flow_state_name((jobq_flow_state)summary.state));
     jobq__txn_free(&txn);
 
-    /* A command often retries many members of one flow, so let the next ones skip this check. The
-     * exception is a flow that depends on an ancestor with a unique key: the caller needs that
-     * ancestor's id for each member, and only the check provides it. */
+    /* Let the flow's other members skip this check. If Order has a unique key, however, Pack must
+     * be checked like Bill, so that the caller gets Order's id again. */
     if (rc == 0 && !*checker->ancestor_with_unique_key)
         jobq__format(checker->last_accepted_flow, sizeof(checker->last_accepted_flow), "%.*s",
                      (int)flow->id.n, (const char *)flow->id.p);
@@ -217,8 +216,8 @@ static int check_start(jobq__retry_checker *checker, const jobq_info *job)
     return rc;
 }
 
-/* Whether the job is in the middle of running its "undos", the functions that compensate its
- * completed steps as in a saga. Neither a deadline nor a cancelled flow stops such a job. */
+/* A step can have an "undo", such as the refund of a charge, which runs if the job gives up.
+ * Neither a deadline nor a cancelled flow stops a job that is running its undos. */
 static bool is_undoing(const jobq__undos *undos)
 {
     return undos->is_requested && undos->pending > 0;

@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts a try of a step's function or undo, just before the binding (the PHP or Python extension)
- * calls it. outcome.c stores what comes of the try.
+ * Starts a try of a step, just before the binding (the PHP or Python extension) calls the step's
+ * function. outcome.c stores what comes of the try.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
+ * A step is a named part of a handler, such as "charge". It has its own tries, and a stored record
+ * so that later runs of the job do not repeat it. Its "undo", such as a refund, runs if the job
+ * gives up. An undo is tried in the same way, under a second record.
+ *
+ * A try that is interrupted, as by a crash, stores no failure, so the next run has to count it.
+ * That run decides by the step's record:
+ *
+ *     record                                          was the step interrupted?
+ *     has a start, but no end                         yes
+ *     none, and the step stores every start           no
+ *     none, and it does not store its first start     assumed, for the first such step
+ *
+ * The last row is the usual one, because it lets a successful step cost a single write.
  *
  * `begun` is this run's state of the step, begun->record is the part that is stored, and *step_out
  * is the copy that the binding sees.
@@ -36,9 +46,7 @@ static void mark_running(jobq_job *job, jobq__begun_step *begun, const jobq__pol
 /* Starts a try, after counting the previous one if it was interrupted. If that was the last allowed
  * try, begun->record becomes FAILED and nothing starts. Returns 0 or an error code.
  *
- * The start of a first try is normally not stored, so that a successful step costs a single write.
- * After a crash, the next run assumes that the first step without a record was interrupted. A wrong
- * guess would do harm in these cases, so the start is stored:
+ * Even the first start is stored where wrongly assuming an interruption would do harm:
  *
  * - The step has an undo, which must run only if the step has really started.
  * - The step has a single try, and would fail without having run.
@@ -47,12 +55,11 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
                      bool has_undo)
 {
     const bool stores_every_start = has_undo || policy->tries == 1;
-    /* If every start is stored, a step without a record has never started. */
     const bool may_have_started = begun->is_stored || !stores_every_start;
     const bool was_interrupted = may_have_started && jobq__steps_was_interrupted(job, begun);
     const bool is_first_try = !begun->is_stored && !was_interrupted;
-    /* A write normally counts as progress, which resets the job's own count of tries. That is
-     * wanted only after an interruption, which must not count against both step and job. */
+    /* A write that "makes progress" gives the job all of its tries again. A start does so only
+     * after an interruption, which would otherwise use a try of both the step and the job. */
     jobq__step_write write = {.record = &begun->record, .makes_no_progress = !was_interrupted};
     int rc = 0;
 

@@ -2,17 +2,18 @@
  *
  * Begins and ends the runs that roll a job back (doc/internals/steps.md).
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
+ * A step is a named part of a handler whose outcome is stored. The handler can pass it an "undo", a
+ * function that reverses it. Functions cannot be stored, so the handler runs again for each undo,
+ * newest first, while its steps only return their stored outcomes:
  *
- * When a job gives up or is cancelled, an undo "request" is stored with it. Its handler then runs
- * once for each undo, newest first. After the steps "reserve" and "charge", for example, one run
- * undoes "charge". The next undoes "reserve", and makes the job dead with its original error. If an
- * undo fails for good, the job dies with the reason undo_failed instead.
+ *     run 1  The steps "reserve" and "charge" succeed. The job then gives up or is cancelled, and
+ *            an undo "request" with the reason and error is stored beside the steps.
+ *     run 2  jobq__undo_load finds the request, and sets job->undo_run. The handler reaches
+ *            "charge", whose undo refunds it. jobq__undo_end_run suspends the job.
+ *     run 3  The same happens for "reserve". No undo is left, so the job becomes dead with the
+ *            error of run 1.
  *
- * jobq__undo_load sets job->undo_run at the start of such a run. The functions after it end the
- * run.
+ * If an undo fails for good, the job becomes dead with the reason undo_failed instead.
  */
 #include "api/steps/undo.h"
 
@@ -39,8 +40,8 @@ static int apply_undo_request(jobq_job *job)
 
     if (rc < 0)
         return rc;
-    /* A fence is the serial number of a run. The retry fence is that of the last run before an
-     * operator's retry, so a record with a higher fence was written after the retry. */
+    /* With no undo left, either run 3 crashed before the job became dead, or the job has been
+     * retried. The retry fence, the number of the last run before a manual retry, tells which. */
     if (!jobq__undo_request_applies(&undos, jobq__job_retry_fence(job)))
         return discard_undone_steps(job, &undos);
     job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));

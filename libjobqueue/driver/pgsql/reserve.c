@@ -1,17 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decodes the jobs that the server has reserved for a worker (sql/functions/reserve.sql). They are
- * the result of an exchange, the call that acknowledges finished jobs and reserves new ones.
+ * the result of an exchange, the call that acknowledges finished jobs and reserves new ones. A
+ * request for 3 jobs from the queues mail and sms might return:
  *
- * It also remembers where the server found them. Deleted rows stay in an index until vacuum runs,
- * and a "full scan" from the beginning has to step over them all. Most scans therefore start at a
- * "mark", the position of the last job taken (scan_start.c). A queue has one mark per rank. The
- * rank encodes the priority, and lower ranks are scanned first.
+ *     row   summary                       queue      rank   available_at
+ *     0     how each queue was scanned
+ *     1                                   1 (mail)   3      10:05
+ *     2                                   1 (mail)   19     10:00
+ *     3                                   2 (sms)    19     10:02
+ *
+ * The rank encodes the priority. The server scans a queue's index by rank, and then by time.
+ *
+ * Deleted rows stay in that index until vacuum runs, and a "full scan" from the beginning has to
+ * step over them all. This file therefore keeps a "mark" for each queue and rank, at the last job
+ * taken (scan_start.c). The next scan of mail starts at 10:05 in rank 3, and at 10:00 in rank 19.
  */
 #include "driver/pgsql/pgsql.h"
 
-/* The columns of a job. The first row of the result is a summary of the exchange, and the jobs
- * follow it. */
 enum {
     COLUMN_SUMMARY,     /* NULL except in the first row */
     COLUMN_QUEUE_INDEX, /* the position in exchange->queues, counting from 1 */
@@ -133,7 +139,7 @@ typedef struct {
     int64_t full_cost_us; /* the duration of a full scan */
 } queue_scan;
 
-/* Consumes the next queue's two integers. The server sends -1 for one that does not apply. */
+/* Reads the next queue's two integers from the summary. -1 means that one does not apply. */
 static queue_scan read_scan(pgsql_array *summary)
 {
     queue_scan scan;

@@ -1,31 +1,32 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses which of a group's waiting jobs may run next, when limits or priorities hold back only
- * some of them. A group is a set of jobs that share limits, such as one customer's. Its jobs are
- * "blocked" until they are "admitted", which makes them ready for workers.
+ * Chooses which of a group's waiting jobs to "admit", that is, to make ready for workers. A group
+ * is a set of jobs that share limits, such as one customer's.
  *
- * For example, a group has the jobs Export, Export, Mail, and the name Export has a concurrency
- * of 1. The first Export and Mail are admitted. The second Export moves to a separate waiting line,
- * a "lane", where it does not hold up later jobs. That lane is not read again until its `condition`
- * holds, which here means that the first Export has ended.
- *
- *     lane       jobs before            jobs afterwards
- *     base       Export, Export, Mail   none
- *     {Export}   none                   the second Export
- *
- * New jobs enter the group's `base` lane, which is the head of its linked list of lanes. Every
- * other lane is identified by its `selectors`: the limited or paused names, tags and arguments that
- * its jobs match, here {Export}.
+ * Suppose that a group has the jobs Export 1, Export 2 and Mail, and that only one Export may run
+ * at a time. Export 2 must not hold up Mail, so a group has several waiting lines, called "lanes".
+ * Jobs are pushed into its `base` lane. Each other lane is for the jobs that match certain
+ * `selectors`, which are job names, tags or arguments that have a limit or pause.
  *
  * Jobs are admitted in rounds, each of which is one transaction (`txn`). In a round, fairness.c
- * makes these calls, which are the last three sections of this file:
+ * makes three calls, each with a section below:
  *
- * 1. jobq__candidates_read, which peeks at the first jobs of each lane, and merges them into one
- *    sorted list of candidates.
- * 2. jobq__candidates_next, repeatedly, for the first candidate that its limits allow to start. The
- *    caller sets is_admitted on each one that it takes.
- * 3. jobq__candidates_finish, which moves the candidates that are in the wrong lane, and records
- *    what each lane waits for.
+ * 1. jobq__candidates_read merges the first jobs of each lane into a sorted list of candidates.
+ * 2. jobq__candidates_next, called repeatedly, returns the first that may start. The caller sets
+ *    its is_admitted and counts it against the limits. The candidates end up like this:
+ *
+ *        job        source (is in)   lane (belongs in)   is_admitted
+ *        Export 1   base             {Export}            yes
+ *        Export 2   base             {Export}            no, the limit has no room left
+ *        Mail       base             base                yes
+ *
+ * 3. jobq__candidates_finish moves both exports to their lane. It also records each lane's
+ *    `condition`, which is what its first job waits for. Later rounds skip {Export} until its limit
+ *    has room for another job.
+ *
+ * In an "ordered" group, jobs run one at a time and none may overtake another. If Export 2 is held
+ * back there, Mail waits too. A job that returns to such a group, as for a retry, has the flag
+ * `goes_first` so that it keeps its place at the front.
  */
 #include "orchestration/limits/candidates.h"
 
@@ -37,16 +38,12 @@
 /* A round reads at most this many jobs, and one more per lane. Bodies may be large. */
 enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1, MAX_JOBS_WITH_BODIES = 200 };
 
-/* In an "ordered" group, jobs run one at a time and none may overtake another. If the second Export
- * is held back there, Mail waits too. */
 static bool is_ordered(const jobq__candidates *self)
 {
     return self->group->usage.rule.ordered == JOBQ__ORDERED_YES;
 }
 
-/* Whether the group's next job may be in this lane. The "room" of a limit is the number of further
- * jobs that it allows. A lane without room is passed over, except in an ordered group, which has to
- * wait for it. */
+/* A lane whose limits have no room is passed over, but an ordered group has to wait for it. */
 static bool can_supply_next_job(const jobq__candidates *self, const jobq__lane *lane)
 {
     return is_ordered(self) || jobq__selectors_room(self->queue, lane->selectors) > 0;
@@ -58,8 +55,7 @@ static bool has_unread_jobs(const jobq__lane *lane)
     return lane->peeked && lane->peeked->count == lane->peeked->limit;
 }
 
-/* Compares jobs in the order in which the store admits them. `goes_first` marks a job that was
- * admitted and has returned to the front of its lane, such as a retry in an ordered group. */
+/* Compares jobs in the order in which the store admits them. */
 static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
 {
     if (a->goes_first != b->goes_first)
@@ -141,8 +137,8 @@ static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job
     return !has_more_urgent_job(self, job->priority);
 }
 
-/* Works out the lane and position that a job from the lane `source` should have. In the result,
- * `stored` and `source` are what the store has, and `job` and `lane` what it should have. */
+/* Works out where a job belongs. `stored` remains the job as it was read, and `job` is a copy that
+ * receives any change of position. */
 static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *source,
                                       const jobq_peeked_job *job)
 {
@@ -154,15 +150,15 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
     /* The job changes lanes if it matches a limit that its current lane does not wait for. */
     if (!jobq__selectors_include(source->selectors, selectors)) {
         candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
-        /* Groups take turns: the lowest `turn` is served first, and each admission raises the
-         * group's turn. A new lane (turn 0) takes the group's current turn and keeps it. Otherwise,
-         * each admitted Mail would send the waiting Export behind the exports of other groups. */
+        /* `turn` is a place in the line of groups, in which a group moves back whenever it is
+         * served. A new lane keeps the group's present place. Otherwise each admitted Mail would
+         * send Export 2 behind the exports of other groups. */
         if (candidate.lane->turn == 0)
             candidate.lane->turn = self->group->turn;
     }
     if (job->goes_first && !stays_first(self, job)) {
         candidate.job.goes_first = false;
-        /* The admission has overwritten this time, which would put the job behind later ones. */
+        /* The job's earlier admission has reset this time, which would put it behind later jobs. */
         candidate.job.available_at_ms = jobq__time_before_admission(job);
     }
     return candidate;
@@ -260,8 +256,8 @@ jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-/* Whether the job's lane, position or `admission` flags must change. A move stores all three. Even
- * an admitted job moves first, because its lane tells which limits to free when it ends. */
+/* Whether the job's lane, position or flags must be stored, all of which a move does. Even the
+ * admitted Export 1 moves, because its lane tells which limits to free when it ends. */
 static bool needs_move(const jobq__candidate *candidate)
 {
     return candidate->lane != candidate->source ||
@@ -285,9 +281,9 @@ static void finish_ordered_group(jobq__candidates *self)
     if (!is_held)
         return;
 
-    /* If a user deleted the held job, the jobs behind it would go on waiting for its condition. The
-     * flag WATCHED makes the store report such a deletion. The group may begin to wait only once
-     * the flag is stored, so if a move has yet to write it, a later round sets the condition. */
+    /* Mail is about to wait for the limit of Export 2, and must stop waiting if a user deletes that
+     * job. The store reports such a deletion only for a job with a flag. One round therefore stores
+     * WATCHED, and only a later round, which finds it stored, sets the condition. */
     first->job.admission = JOBQ_ADMISSION_WATCHED;
     if (needs_move(first))
         return;

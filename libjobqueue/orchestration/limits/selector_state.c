@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks a queue's limits on job names, tags and arguments ("selectors"). If at most 2 Export jobs
- * may run at once, the queue's stored record has two things for the selector Export:
+ * Tracks how much of a queue's limits is in use, and which of them have jobs waiting. This covers
+ * the limits on job names, tags and arguments, which are called "selectors".
  *
- * - its usage, such as 1 of 2 exports;
- * - whether it has a "wait list", an index of the waiting exports (wait_list.h). An entry of that
- *   list is a "lane", the exports of one group, such as a customer.
+ * Suppose that 2 Export jobs may run at once, and that the customers Alice and Bob have more
+ * waiting. Each customer's jobs are a group, and a group's waiting exports are a "lane":
  *
- * Workers apply limits in "rounds". A round is one transaction (`txn`) that decodes this state,
- * admits (makes ready) the jobs that it allows, and encodes it again.
+ *     queue->usages   Export: 2 of 2 in use, so its "room" is 0
+ *     queue->lists    one "wait list", whose condition is "Export has room"
+ *
+ * The entries of that list, one for Alice's lane and one for Bob's, are separate keys in the store
+ * (wait_list.h). This file knows only that the list has keys. That is enough to tell, when an
+ * export ends, that the list is worth reading.
+ *
+ * Workers apply limits in "rounds". A round is one transaction (`txn`) that decodes this state from
+ * the queue's record, makes ready the jobs that it allows, and encodes it again.
  *
  * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
  */

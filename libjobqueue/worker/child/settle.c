@@ -1,12 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a job in a child process: reports how its handler has ended. The child does not write the
- * outcome to the store. It sends a result message to the dispatcher process, through a ring buffer
- * in the child's slot of the shared memory (ipc/slot.h). Start at jobq__child_settle.
+ * Settles a job in a child process: reports how its handler has ended. The child does not write to
+ * the store. It tells two other processes through its "slot" of the shared memory (ipc/slot.h): the
+ * master, which enforces timeouts, and the dispatcher, which stores outcomes.
  *
- * A running job has a private record (its attempt), and one in the slot (its run entry) by which
- * the master process enforces the timeout. A flag in the run entry, such as log_delivery, is set if
- * it equals the job's serial number, delivery_number.
+ * Each job that the child receives has a serial number, its delivery_number. To settle job 7,
+ * jobq__child_settle, at the end of this file:
+ *
+ * 1. removes the 7 from the job's "run entry" in the slot, so that the master can no longer kill
+ *    the child for this job's timeout;
+ * 2. decides whether the child has to exit and be replaced;
+ * 3. sends the dispatcher a message, `result`, through a ring buffer;
+ * 4. only then marks job 7 as ended, and frees the child's private record of it, the `attempt`.
+ *
+ * Run entries are reused without being cleared, so their flags hold numbers instead of booleans:
+ * log_delivery = 7 means that job 7 has logged something, and means nothing for job 8.
  */
 #include <string.h>
 #include <sys/ioctl.h>
@@ -45,10 +53,10 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 
 /* Sends the dispatcher one message with this layout:
  *
- *     *result | encoded error | result data | the job's log
+ *     *result | encoded error | data, such as the return value | the job's log
  *
- * Result data that is too large for the ring is left out, and passed in a separate overflow buffer.
- * The log is left out for a successful job that the store will not keep. */
+ * Data that is too large for the ring is left out, and passed in a separate overflow buffer. The
+ * log is left out for a successful job that the store will not keep. */
 static void write_result(const jobq_job *job, jobq__result_message *result)
 {
     const jobq_worker *worker = job->owner;
@@ -139,7 +147,7 @@ static void account_for_run(const jobq_job *job, int64_t now_us, jobq__result_me
         atomic_fetch_add(&child->slot->jobs_run, 1);
 }
 
-/* Encodes the error and the result data into the child's buffers, and sets their sizes in `result`.
+/* Encodes the error and the data into the child's buffers, and sets their sizes in `result`.
  * The data is either a successful job's return value or a revision: a new payload for the retry. */
 static void encode_error_and_data(jobq_job *job, jobq_outcome outcome, jobq__result_message *result)
 {
@@ -156,10 +164,7 @@ static void encode_error_and_data(jobq_job *job, jobq_outcome outcome, jobq__res
         jobq__child_encode_revision(worker, job, result);
 }
 
-/* Reports the job's outcome to the dispatcher and frees its attempt.
- *
- * The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
- * jobq__slot_end declares the job ended only after its result has been published. */
+/* The order matters; see the top of this file. */
 int jobq__child_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;

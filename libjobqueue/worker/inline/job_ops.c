@@ -3,11 +3,18 @@
  * Implements the calls that a handler makes on its job, such as reporting progress, in an inline
  * worker, which runs handlers in the calling process. The table at the end lists them.
  *
- * The worker's loop cannot run during a handler, so these functions call the store and look for
- * signals themselves. They do so through the scheduler, whose record of the job is state->current.
+ * The worker's loop cannot run during a handler, and no other process supervises it. Therefore:
  *
- * The application may still hold a job after it has ended. state->current is NULL between jobs, and
- * state_of(job) is NULL once the worker has finished. check_current() returns an error for both.
+ * - These functions call the store themselves, through the loop's state (`scheduler`).
+ * - The job's lease (reservation) is taken in advance: for its timeout and grace period, plus a
+ *   margin of lease_ms. Only a job without a timeout has a thread that renews it, state->heartbeat.
+ * - A timer interrupts the handler. With a timeout of 60 s, it sends a signal from second 60 on.
+ *   The PHP or Python binding then calls receive_interrupt, gets TIMEOUT, and throws in the
+ *   handler. A shutdown that cannot wait any longer gives STOP in the same way.
+ *
+ * state->current is the running job, or NULL between jobs, and state_of(job) is NULL once the
+ * worker has finished. The application may still hold a job then, so the functions check both, some
+ * through check_current().
  */
 #include "util/clock.h"
 #include "util/error.h"
@@ -141,8 +148,7 @@ static void record_interruption_by_shutdown(const struct jobq__inline *state)
     jobq__inline_stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
 }
 
-/* The language binding calls this after a signal, such as the timer's (timer.h). Returns the
- * JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
+/* Returns the JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
 static int receive_interrupt(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -202,9 +208,9 @@ static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
     delivery->policy.has_attachments |= job->steps != NULL; /* steps are stored as attachments */
 }
 
-/* Whether the timeout has moved so far that the lease must be renewed. The last renewal covered the
- * deadline of that time, plus a margin of lease_ms. Renewing after every short step would waste
- * store calls, so the deadline may use up a third of the margin: 10 s with a lease of 30 s. */
+/* Renewing the lease after every short step would waste store calls, so the timeout may use up a
+ * third of the lease's margin first. With lease_ms of 30 s, a timeout that moves from second 60 to
+ * 65 needs no renewal, but one that moves on to 71 does. */
 static bool needs_longer_lease(const struct jobq__inline *state)
 {
     return state->timer.timeout_at_ms - state->deadline_at_renewal_ms >

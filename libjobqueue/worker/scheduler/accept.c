@@ -1,12 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what becomes of each job that the worker has just fetched. Start at jobq__accept_job,
- * near the end of this file. It:
+ * Decides whether each job that the worker has just fetched may start. The entry point is
+ * jobq__accept_job, near the end. It adds an `inflight` to the worker's table of jobs:
  *
- * 1. enters the job in the worker's table of in-flight jobs,
- * 2. finds its handler and computes its policy (its effective options, such as tries), and
- * 3. checks whether it may start (end_unless_startable). If so, it stays in the table until it is
- *    run. Otherwise it is ended at once, for example because it has expired or has no handler.
+ *     inflight->record     the job as the store has returned it
+ *     inflight->delivery   the worker's copy of its name, counters and so on, which can be in
+ *                          shared memory, and its "policy": the effective options, such as tries
+ *
+ * A job that may start stays in the table until it runs. Any other is "ended" at once, which only
+ * means that this worker is finished with it. Its `disposition` says what to write to the store:
+ *
+ *     the job                       disposition
+ *     has expired                   dead
+ *     has to wait for a limit       blocked until the limit allows it
+ *     has no handler here           normally a later retry, perhaps by another worker
+ *
+ * Setting `decided` makes a disposition final. Otherwise it is chosen later from the outcome and
+ * the policy, as after a run.
  *
  * If no handler is registered for a job's name, the application's resolver callback may supply one,
  * with options of its own. The job is then checked twice: first with the worker's options (its
@@ -29,9 +39,6 @@
 
 /* ---- describing the job ---------------------------------------------------------------------- */
 
-/* A job's `record` is what the store has returned. Its `delivery` is the worker's description of
- * this reservation. That can be in shared memory, so it has copies of the strings. */
-
 /* Copies a string, truncated to fit, and returns its length. */
 static uint16_t copy_string(char *out, size_t size, jobq_slice string)
 {
@@ -42,9 +49,9 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
-/* A job's failure and crash counts start again whenever its handler makes progress by saving a
- * step. That reset is stored at the end of the run, so a crash loses it, and it is applied here.
- * This queries the store, so it first extends the time after which the worker counts as hung. */
+/* A handler that saves its progress (a "step") gets all of its tries again. A run that crashes
+ * cannot store that reset of the counters, so it is made up for here. The watchdog is extended so
+ * that the query does not make the worker look hung. */
 static void discount_old_crashes(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq_counters *counters)
 {
@@ -90,10 +97,6 @@ static jobq_slice name_of(const jobq__delivery *delivery)
 }
 
 /* ---- jobs that cannot start ------------------------------------------------------------------ */
-
-/* jobq__jobs_end finishes this worker's handling of a job. The job's `disposition` says what to
- * write to the store, such as "retry in 2 s" or "dead". Setting `decided` makes it final. Otherwise
- * the retry policy chooses one from the outcome, as it does after a run. */
 
 /* A job written by a newer library is postponed like one that has no handler, but for as long as it
  * takes a newer worker to fetch it. */
@@ -207,7 +210,7 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
                           delivery->delivered_at_ms - delivery->enqueued_at_ms,
                           memory_order_relaxed);
     /* Workers count the pushes for the metrics, each at the job's first delivery. */
-    if (delivery->fence == 1) /* the first delivery */
+    if (delivery->fence == 1)
         jobq__metrics_count_push(scheduler->metrics,
                                  jobq__slice(delivery->queue, delivery->queue_n),
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);

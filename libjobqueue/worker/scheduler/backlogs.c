@@ -10,8 +10,14 @@
  * - the queues that had a backlog in their last sample,
  * - two more queues, round robin.
  *
- * There are thus two timers: next_selection_ms for choosing the queues, and sample_at_ms for
- * measuring the next of the chosen ones.
+ * A sample is a store query, which delays the handing out of jobs. A worker with child processes
+ * therefore queries only one queue per "tick", an iteration of its loop. If the samples of the
+ * queues mail and sms are both due:
+ *
+ *     tick   action                        sample_at_ms afterwards
+ *     1      selects both, samples mail    now
+ *     2      samples sms                   now
+ *     3      finds no sample due           when the next one is due
  */
 #include "worker/scheduler/backlogs.h"
 
@@ -44,9 +50,8 @@ static void select_queues(jobq__scheduler *scheduler)
     state->sample_at_ms = scheduler->now_ms;
 }
 
-/* Whether to select the queues again. Sampling a selection can take many ticks, during which the
- * next sample is always due. A new selection at that point could drop queues that have not had
- * their turn, so it waits until the next sample lies in the future. */
+/* A new selection waits until no sample is due (tick 3 above). Before that, it could drop a queue
+ * that has not been sampled yet. */
 static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
 {
     if (state->next_selection_ms == 0) /* nothing has been selected yet */
@@ -54,8 +59,7 @@ static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
     return now_ms >= state->next_selection_ms && now_ms < state->sample_at_ms;
 }
 
-/* Called in each iteration of the scheduler's loop. It takes no samples while the store is failing
- * or the worker is stopping. */
+/* Takes no samples while the store is failing or the worker is stopping. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;
@@ -69,8 +73,6 @@ void jobq__backlogs_tick(jobq__scheduler *scheduler)
         select_queues(scheduler);
     if (scheduler->now_ms >= state->sample_at_ms) {
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        /* This returns when the next sample is due. With `one_queue` it samples at most one queue,
-         * so that child processes do not have to wait for jobs meanwhile. */
         state->sample_at_ms = jobq__metrics_sample_backlogs(
             scheduler->metrics, scheduler->store, (const void *)state->queues.p,
             state->queues.n / sizeof(jobq_slice), /* one_queue */ scheduler->children != NULL);

@@ -1,10 +1,17 @@
 # SPDX-License-Identifier: MIT
 """The durable steps that wait, such as job.sleep() and job.wait_for() (see jobqueue/steps.py).
 
-No process blocks during the wait. The step raises Suspended, which ends this run of the handler.
-When the wait is over, the handler runs again from the top, and the same step returns.
+No process blocks during the wait. Instead, the handler runs twice from the top, and reaches the
+step each time. Wait.begin() calls the C library, which stores the steps, and Wait.finish() acts
+on the reply. For job.sleep("pause", 3600):
 
-job._sleep() and the other private methods of Job call the C library, which stores the steps.
+    run at   begin()                          finish()
+    10:00    stores the wake-up time, 11:00   raises Suspended, which ends the handler
+    11:00    finds that the time has come     returns, and the handler continues
+
+A "branch" is one of the handler's asyncio tasks. If a step raises and its branch goes on to begin
+another, the handler must have caught the exception. note_failure() and begin_in_branch() track
+this, because a manual retry repeats only the steps whose failures were not caught.
 """
 from __future__ import annotations
 
@@ -27,9 +34,8 @@ from .step import Step, aexecute, execute, in_seconds
 class Wait(NamedTuple):
     """A step that suspends the job: a sleep, a wait for a signal, or a call of child jobs.
 
-    `begin` makes the blocking call of the C library. `finish` turns the reply into the step's
-    result, or raises. `undoable` is set only for a call of child jobs that has an undo, which runs
-    between the two if the reply asks for it.
+    A call of child jobs can have an undo, a function that reverses it if the job gives up. It then
+    has `undoable`, and execute() runs the undo if the reply of begin() asks for that.
     """
 
     job: Job
@@ -43,6 +49,7 @@ class Wait(NamedTuple):
         return self.finish(execute(self.undoable, begun) if self.undoable else begun)
 
     async def arun(self) -> Any:
+        """run() for asyncio. Calls of the library block, so a thread makes them one at a time."""
         run = Run.of(self.job)
         overlaps_other_wait = run.active_waits > 0
 
@@ -61,6 +68,7 @@ class Wait(NamedTuple):
                     begun = await aexecute(self.undoable, begun)
             return self.finish(begun)
         except (Suspended, StepError) as error:
+            # The exception may end the handler, so let other branches store their steps first.
             await wait_before_raising(self.job, error)
             # In gather(asleep(...), asleep(...)), the second begin() may still be queued in the
             # thread. Waiting for an empty call behind it lets it be rejected before the run ends.
@@ -92,7 +100,7 @@ def signal_step(
         fields, signal_index = reply
         outcome = outcome_or_suspend(names[0], fields)
         if outcome.state == "timed_out":
-            Run.of(job).branches.note_failure(outcome.handle)  # to learn if the handler catches it
+            Run.of(job).branches.note_failure(outcome.handle)
             raise SignalTimedOut(f"the {subject} did not arrive in time")
         return names[signal_index], conversion.decode(outcome.value)
 

@@ -1,13 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- One UPDATE for each outcome of reserved jobs (settle_statement.c). The caller has locked the
--- jobs, whose primary keys are :seqs, and has checked that the worker still has them. It passes the
--- same arguments to every query, so the `params` lines have unused names.
+-- Stores what a worker reports about its reserved jobs (settle_statement.c). While a job is
+-- reserved, state_or_worker holds the worker's number, so assigning a state ends the reservation:
 --
--- Two columns recur (../schema/job.sql has all):
+--   query           the job                 new state
+--   jobs_requeue    is handed back          ready
+--   jobs_retain     has succeeded           done
+--   jobs_retry      is to run again         delayed, or without a delay, ready or blocked
+--   jobs_mark_dead  has failed for good     dead
+--   jobs_start      has started             (stays reserved)
+--   jobs_block      must wait for a limit   blocked
 --
---   admission  flags that say how the job counts against concurrency and rate limits; 0: not at all
---   rescued    the job was taken back from a dead worker, and has had no outcome since
+-- Concurrency and rate limits apply to groups, such as one customer's jobs. A job with a group is
+-- "blocked" until its limits allow it to run. The flags in `admission` then say how it counts
+-- against them, and 0 means not at all. `rescued` marks a job taken back from a dead worker.
+--
+-- The caller has locked the jobs, whose primary keys are :seqs, and has checked that the worker
+-- still has them. It passes the same arguments to every query, so some parameters are unused.
 --
 -- {x} inserts a constant or a fragment of this file, settle.sql or common.sql.
 -- {of_this_job(:list)} gives each row its own value: with :seqs (7, 8) and :errors ('a', 'b'),
