@@ -25,9 +25,13 @@ final class DeadJobActions
     public function __construct(private readonly Queue $driver) {}
 
     /**
-     * Retries a failed job, given its payload from failed_jobs, and returns its id. If the store still has the job,
-     * that one is requeued. Otherwise the payload is pushed as a new job. That push is not debounced, because it
-     * would replace a newer job with old data.
+     * Retries a failed job, given its payload from failed_jobs, and returns its id. The usual cases are:
+     *
+     *     the dead job                                    action
+     *     matches $payload and $queue                     requeue it
+     *     differs, as the caller has changed either       delete it, and push $payload as a new job
+     *     is gone, but the row in failed_jobs remains     push $payload as a new job
+     *     is gone, and so is the row                      none
      *
      * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
      * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
@@ -44,8 +48,8 @@ final class DeadJobActions
         $fields = json_decode($payload, true);
         // A payload from failed_jobs names the dead job that it was copied from.
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
-        // A job that is retried by its own failed() or a JobFailed listener may not be dead yet, so a copy is pushed.
-        // A job with steps is never copied, because the copy would lack its progress.
+        // failingId is the job whose failed() or JobFailed listeners are running. If they retry it, it may not be dead
+        // yet, so a copy is pushed. A job with steps is exempt, because the copy would lack its progress.
         $reusesStoredJob =
             $id && ($id !== $this->driver->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
         if ($reusesStoredJob) {
@@ -57,7 +61,7 @@ final class DeadJobActions
                 return null;
             }
         }
-        // A retry runs at once, so the options that debounce the job are left out.
+        // Leave out the options for debouncing, with which this old payload would replace a newer job.
         $message = Arr::except($this->driver->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
         return $this->driver->pushMessage(

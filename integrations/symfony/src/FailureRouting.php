@@ -11,13 +11,16 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 /**
  * Knows where the messages of each transport go when they fail for good (Messenger's setting failure_transport).
  *
- * What happens depends on the kind of the failure transport:
+ * Suppose that the jobqueue transport "async" has `failure_transport: failed`. Then "failed" is said to serve "async",
+ * and there are three cases:
  *
- * - A jobqueue transport normally stores nothing. The message stays in its queue as a "dead" job, which the failure
- *   transport only lists.
- * - Any other transport, such as Doctrine's, stores a copy of the message.
+ *     "failed" is                            a message that fails for good in "async"
+ *     another kind, such as Doctrine's       is copied to "failed", as usual in Messenger
+ *     a jobqueue transport                   stays in its queue as a "dead" job, which "failed" only lists
+ *     a jobqueue transport that has the      is copied to "failed", because that setting shows that workers are meant
+ *     setting failure_transport itself       to consume "failed"
  *
- * A Transport's `location` identifies the store that holds its jobs, and `storeKey` its connection to that store.
+ * A Transport's `location` identifies its store (a database or Redis server), and `storeKey` its connection to it.
  *
  * @internal
  */
@@ -38,11 +41,7 @@ final class FailureRouting
         private readonly array $withOwnFailureTransport,
     ) {}
 
-    /**
-     * Returns whether the failed messages of the transport $name are copied to a different transport. A jobqueue
-     * failure transport takes copies only if it has the setting failure_transport itself, which shows that it is meant
-     * to be consumed.
-     */
+    /** Returns whether the failed messages of the transport $name are copied to a different transport. */
     public function copiesFailuresOf(string $name): bool
     {
         $failureName = $this->failureNameOf($name) ?? $name;

@@ -7,11 +7,15 @@
  * the stores do not list them in that order. Jobs with a group are therefore collected, and are
  * sorted and retried after the scan. Usually one call of jobq__retry_matches does all this.
  *
- * A call may have a time budget, though. When that is used up, it returns a cursor, with which the
- * next call continues. Suppose that the scan takes three calls. None of them has seen all matches,
- * so they retry only the jobs without a group. From the fourth on (PHASE_GROUPS), each call reads
- * all matches regardless of the budget, sorts the jobs with a group, and continues after the last
- * one that was handled.
+ * A call with a time budget may stop early, and return a cursor for the next call. The cursor
+ * cannot hold the collected jobs, so they must be read again. Suppose that A1, A2 and A3 were
+ * pushed to one group in that order, and that X and Y have no group:
+ *
+ *     call  phase at its start         reads                      retries
+ *     1     SCANNING                   A3, X; time is up          X
+ *     2     SCANNING_GROUPS_PENDING    A1, Y, A2; the scan ends   Y
+ *     3     GROUPS                     all, despite the budget    A1, A2; time is up
+ *     4     GROUPS                     all, despite the budget    those after A2, which is A3
  */
 #include "api/admin/retry_filter.h"
 
@@ -24,8 +28,8 @@
 #include "util/clock.h"
 #include "util/str.h"
 
-/* A retry by filter holds at most this many jobs without a group in memory. They need not run in
- * order, so they can be retried before the rest has been read. */
+/* For jobs without a group, push order is desirable but not required. To bound memory, they are
+ * sorted and retried in portions of at most this many. */
 enum { MAX_UNGROUPED = 50000 };
 
 enum {
@@ -47,8 +51,9 @@ typedef struct {
     char last_id[JOBQ_SCAN_CURSOR_SIZE];
 } filter_retry;
 
-/* Whether the filter also selects this dead job, the parent of a child job. The parent does not
- * come from the scan, so its queue and its reason for dying must be tested here too. */
+/* Suppose that the job Order has started the child job Bill, and both are dead. Bill can run only
+ * while Order waits for it, so the retrier asks here whether this command retries Order (`job`)
+ * too. Order does not come from the scan, which would have tested its state, queue and reason. */
 static bool filter_selects_parent(const void *context, const jobq_info *job)
 {
     const jobq__action_run *run = context;
@@ -70,9 +75,9 @@ static bool filter_selects_parent(const void *context, const jobq_info *job)
 
 /* Whether the job must wait for the end of the scan, to be retried in push order.
  *
- * Besides a job with a group, that applies to a child job (one that another job has started) which
- * may be retried only after its ancestor. PHASE_GROUPS does not collect such a child again unless
- * it has a group. After a scan of several calls, it is left to its parent, which retries it. */
+ * If Order has a unique key, its retry can fail. It is then Bill's required_ancestor, and must be
+ * retried first. If the scan takes several calls and Bill has no group, PHASE_GROUPS leaves Bill
+ * out, and Order retries it when it runs. */
 static bool needs_push_order(const jobq_action *action, const jobq_info *job,
                              const jobq__retry_item *item)
 {
@@ -88,8 +93,8 @@ static int collect_or_retry(void *context, const jobq_info *job)
 {
     filter_retry *call = context;
     const jobq_action *action = call->retrier.run->action;
-    /* Collecting many jobs keeps more of them in push order. A dry run has no use for that, and a
-     * call with a time budget could not send them all in time. */
+    /* A dry run gains nothing from large portions, and a call with a time budget could not send
+     * them in time. */
     const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
     jobq__retry_item item;
     int rc = jobq__retrier_check(&call->retrier, job, &item);

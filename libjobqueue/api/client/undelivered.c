@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store writes for a job that jobq_queue_reserve has fetched, but has not handed to the
- * application. An ordinary job needs none. Others go back to their queue, wait for a limit, are
- * rejected, or need a write before they start.
+ * Handles a job that jobq_queue_reserve has fetched, but cannot hand straight to the application.
+ * `res` holds the job, and reserve.c chooses the function:
  *
- * A "disposition" is the decision about a job, such as to mark it dead, and a "settlement" is the
- * store request for that.
+ *     for example, the job             function        afterwards, it is
+ *     belongs to a cancelled batch     settle          ended without running
+ *     is in a queue that is paused     requeue         ready again
+ *     has expired                      reject          dead or dropped
+ *     has yet to pass a limit          block           "blocked" until the limit "admits" it
+ *     counts against a rate limit      prepare_start   still reserved, and may be delivered
  *
- * The job is still reserved in the name of the handle's "spare worker" (spare_worker.h). After an
- * error, that worker is abandoned, so that the next jobq_queue_reserve requeues the job.
+ * In each case, a "disposition" says what to do with the job, and is sent to the store in a request
+ * called a "settlement".
+ *
+ * The store reserves jobs only for workers, so the queue handle fetches in the name of a worker
+ * record of its own, the "spare worker". A failed write may leave the job reserved. The handle then
+ * abandons that record, and the next jobq_queue_reserve requeues whatever it still holds.
  */
 #include "api/client/undelivered.h"
 
@@ -50,8 +57,8 @@ int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *de
     rc = send_settlement(res, &settlement);
     if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
         res->queue->counters[JOBQ__COUNT_DEAD]++;
-        /* A dead job's `failed` callback (its "hook") is queued for a worker. There may be no
-         * worker, so delete the old ones that nobody has run. */
+        /* A dead job's `failed` callback is queued as a "hook" job for a worker. If the application
+         * runs no worker, these would accumulate. */
         jobq__prune_expired_hooks(res->queue, res->job.queue, res->job.delivered_at_ms);
     }
     return rc;

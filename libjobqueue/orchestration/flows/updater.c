@@ -3,10 +3,17 @@
  * Helpers with which advance.c and tasks.c update flows. A flow is a chain, batch or graph, and its
  * jobs are its members.
  *
- * Workers update the flows of a queue in rounds. A round is one transaction, whose working state is
- * the `updater`. It loads each affected flow's summary, the record with its state and counters,
- * applies events such as "member 3 is done", and stores the summaries again. Follow-up work, such
- * as pushing a callback, is added to a list of tasks that run after the events.
+ * Workers update the flows of a queue in transactions called "rounds". The `updater` holds one
+ * round's flows and tasks. When Resize ends in the chain Resize -> Upload, a round does this:
+ *
+ * 1. It loads the chain's "summary", the record with its state and counters.
+ * 2. It counts the event "Resize is done" in the summary, and adds a "task", a piece of follow-up
+ *    work: start the members that waited for Resize.
+ * 3. It runs the task, which routes the event "push Upload" to Upload's queue. A task that does not
+ *    fit into this round is saved in a stored timer, from which a later round continues it.
+ * 4. It stores the summary and commits.
+ *
+ * The functions return no error codes, because the transaction (`txn`) keeps the first error.
  */
 #include "orchestration/flows/updater.h"
 
@@ -141,23 +148,26 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
 
 /* ---- ending a flow early --------------------------------------------------------------------- */
 
-/* A flow can finish only when it is "sealed", which means that no more members will be added. It
- * has a "parent" if a job has started the members as its child jobs, and waits for them. */
+/* A large flow is stored in chunks, and can finish only once it is "sealed": no more members will
+ * be added. Besides being cancelled on request, it can end early in two ways:
+ *
+ * - Withdrawn: the job Order, the flow's "parent", has started Bill and Pack as its child jobs.
+ *   Order then stops waiting for them, for example after a timeout.
+ * - Abandoned: the producer has died or given up after storing 1000 of 5000 members. */
 
 /* Marks the flow as cancelled or abandoned, and adds the task that cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state)
 {
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
-    /* The parent may never run again, but the flow must still finish. It therefore stops waiting
-     * for the parent to add members, and for dead members to be retried. */
+    /* A parent seals its flow, and retries the dead members when it is retried itself. It may never
+     * run again, so the flow must finish without waiting for either. */
     if (flow->summary.parent.p)
         flow->summary.is_sealed = true;
     flow->summary.dead_to_retry = 0;
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
 }
 
-/* Cancels a flow because its parent job no longer waits for it. */
 void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     /* There is nothing to cancel if the flow has finished and the parent has its outcomes. */
@@ -168,8 +178,6 @@ void jobq__flow_withdraw(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Stops a flow whose producer has died or given up after storing only some of the members, as can
- * happen because a large flow is stored in several chunks. */
 void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     if (flow->summary.is_sealed)
@@ -192,7 +200,7 @@ void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_fl
     jobq_slice checksummed_text;
 
     jobq__buf_addf(jobq__txn_encoder(txn), "%s", record);
-    checksummed_text = jobq__txn_sealed(txn);
+    checksummed_text = jobq__txn_sealed(txn); /* unrelated to a sealed flow */
     jobq__txn_put(txn, key, checksummed_text);
     jobq__format(updater->warning, updater->warning_size,
                  "flow \"%.*s\" in queue \"%.*s\" cannot complete: %s is damaged", (int)flow->id.n,

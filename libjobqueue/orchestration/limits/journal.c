@@ -1,24 +1,28 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates the usage of a queue's limits from its journal, the store's log of job events. For
- * example, a job that has ended frees a slot.
+ * Keeps the counters of a queue's concurrency and rate limits up to date.
  *
- * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
- * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
- * each of which is one transaction (`txn`) on the queue's key-value map.
+ * A job under a limit is "blocked" until a worker "admits" it, which makes it ready. Workers do so
+ * in transactions called "rounds". Instead of counting jobs, a round updates stored counters from
+ * the journal, the store's log of job events. Suppose that the group "alice" may run 2 at once:
  *
- * Three kinds of entries concern limits:
+ *     what happens                      journal entry     arrived  taken  usage.admitted
+ *     3 jobs are pushed                 ARRIVAL of 3      3        0      0
+ *     a round admits 2                                    3        2      2
+ *     1 ends                            CHANGE            3        2      1
+ *     the blocked job is deleted                          3        2      1
+ *     a round tries to admit it                           3        3      2
+ *     the store reports it missing      SHORTFALL of 1    3        3      1
  *
- * - ARRIVAL: jobs became blocked. These are in round->arrivals, and the others in round->entries.
- * - CHANGE: a job's "admission flags" (JOBQ_ADMISSION_*), which say how it counts against
- *   limits, went from old_admission to new_admission. A job that ends loses ADMITTED, for
- *   example.
- * - SHORTFALL: an earlier round told the store to admit 5 jobs, say, but only 3 were left. The
- *   round has counted all 5 as admitted, so the entry takes 2 back.
+ * So arrived - taken estimates the blocked jobs. A CHANGE or SHORTFALL has the flags old_admission
+ * and new_admission, which say how its jobs counted against the limits before and after it.
  *
- * An entry's `group` names a "lane", one of a group's waiting lines. Most jobs are in the base
- * lane, which has the group's name. If jobs wait for a limit on their name, tag or argument,
- * their lane's name has those "selectors" as a suffix (lanes.h).
+ * A limit can also select jobs by name, tag or argument. If Alice's exports must wait for such a
+ * "selector", they move from her base "lane" (waiting line) to one of their own (lanes.h). In their
+ * entries, `group` is "alice" with the selectors as a suffix.
+ *
+ * A round updates the queue's counters first, because the free slots decide which groups it loads.
+ * It then applies the same entries to those groups.
  */
 #include "orchestration/limits/journal.h"
 
@@ -41,9 +45,8 @@ static void apply_to_queue(jobq__queue_state *queue, const jobq_journal_entry *e
     if (entry->reason != JOBQ__ALREADY_APPLIED_TO_QUEUE)
         jobq__queue_change_usage(queue, jobq__lane_suffix(entry->group), entry->old_admission,
                                  entry->new_admission, count_changed_jobs(entry));
-    /* A shortfall means that blocked jobs were deleted, which the journal does not report. Other
-     * groups have probably been emptied too, so many extra groups (`lookahead`) are read. With a
-     * concurrency of 1, each round would otherwise discover only one of them. */
+    /* Whatever deleted this group's jobs has probably emptied other groups too, so read many extra
+     * groups. With a concurrency of 1, each round would otherwise discover only one empty group. */
     if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
         queue->lookahead = JOBQ__MAX_LOOKAHEAD;
 }
@@ -54,9 +57,8 @@ void jobq__limits_update_queue(const jobq__round *round, jobq__queue_state *queu
         apply_to_queue(queue, &round->entries[i]);
 }
 
-/* Updates a group's usage and its blocked jobs from an entry. `arrived` and `taken` are running
- * totals of the jobs that have entered and left the base lane. Other lanes are not counted, and
- * only have the flag has_jobs. */
+/* Usage covers the whole group, but `arrived` and `taken` cover only its base lane. The other lanes
+ * have just the flag has_jobs. */
 static void apply_to_group(jobq__txn *txn, const jobq__loaded_groups *groups,
                            const jobq_journal_entry *entry)
 {

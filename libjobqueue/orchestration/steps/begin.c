@@ -1,10 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what to do when a handler reaches a step. A step is a named part of a handler, such as
- * "charge", whose outcome is stored so that a later run of the job replays it. A step without a
- * stored outcome must run. It may have an "undo", a function that compensates it, such as a refund.
+ * Decides what to do when a handler reaches a step, a named part whose outcome is stored.
  *
- * job->fence is the number of the current run. failures.h explains when a failed step runs again.
+ * Every run of a job calls the handler from the top. At each step, the step's stored record decides
+ * whether it executes or only replays its outcome. A step may have an "undo", a function that
+ * compensates it and has a record of its own.
+ *
+ * Suppose that "charge" has the undo "refund". If it fails, the handler catches the exception and
+ * goes on to "invoice":
+ *
+ *     record of "charge"             when the handler reaches "charge"
+ *     none, or RUNNING               execute it
+ *     DONE                           replay its result
+ *     FAILED, failed_in_fence = 3    replay the failure from run 3, but execute it again if the job
+ *                                    has since died and been retried
+ *     FAILED, failed_in_fence = 0    execute "refund" if that is pending, else replay the failure
+ *
+ * A "fence" is the number of a run. Reaching "invoice" changes the 3 to 0, which makes the failure
+ * "final". A retry could otherwise charge a customer who has already got an invoice (failures.h).
  */
 #include "orchestration/steps/begin.h"
 
@@ -19,7 +32,7 @@
  * step->handle, its index within that run. */
 enum { POSITIONS_PER_RUN = 1 << 20 };
 
-/* Sets step->record from the cache, or to a new RUNNING record. Returns 0 or an error code. */
+/* Sets step->record to the stored record, or to a new RUNNING one. Returns 0 or an error code. */
 static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
 {
     const jobq_slice stored = jobq__steps_get(job, step->key);
@@ -63,9 +76,7 @@ static int register_undo(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
-/* Returns 1 if the step's undo must run now, 0 if not, or an error code. It must if the step has
- * failed and the handler caught that failure in an earlier run. Until then, failed_in_fence is the
- * number of the run that failed. */
+/* Returns 1 if the step's failure is final and its undo is pending, 0 if not, or an error code. */
 static int must_undo_caught_failure(jobq_job *job, const jobq__begun_step *step)
 {
     if (!step->has_undo || step->record.failed_in_fence != 0)
@@ -85,15 +96,14 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
     if (!step)
         return jobq__error_nomem();
     rc = load_or_init_record(job, step, kind);
-    /* A handler that goes on to a new step has caught the failures of earlier ones. Those steps
-     * must not run again, or a later run could take another path. */
+    /* A handler that goes on to a new step has caught the failures of earlier ones. */
     if (rc == 0 && !step->is_stored)
         rc = jobq__steps_finalize_failures(job);
     if (rc < 0)
         return rc;
 
     jobq__steps_reopen_if_retried(job, step);
-    jobq__steps_track_failure(job->steps, step);
+    jobq__steps_track_failure(job->steps, step); /* for the next jobq__steps_finalize_failures */
     rc = has_undo ? register_undo(job, step) : 0;
     if (rc < 0)
         return rc;
@@ -126,7 +136,8 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
     const jobq_counters *counters = &job->steps->initial_counters;
     const bool was_cut_short = counters->stalls > 0 || counters->crashes > 0;
 
-    /* is_started means that the function's start was stored, but not its end. */
+    /* is_started means that the function's start was stored, but not its end. A failure of the job,
+     * such as a timeout, is then attributed to this step too. */
     if (step->is_stored)
         return step->record.is_started && (was_cut_short || counters->failures > 0);
     return was_cut_short && !job->steps->has_ended_step;

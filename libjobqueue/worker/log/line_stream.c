@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes the stdout or stderr of one process (a "stream") to the worker's log, in whole lines. That
- * process is a child, which runs jobs, or the dispatcher, which logs their results.
+ * Passes the output of a worker's processes to its log in whole lines, so that they do not mix.
  *
- * Text without a final newline (a "partial line") gets one when the job that printed it has ended.
- * The child's slot, its area of shared memory, shows the serial numbers of its running jobs. For
- * example, job 7 prints "50%", and the stream's partial_line_job becomes 7. The line is ended once
- * the child's oldest running job is 8 or none, and the pipe is empty.
+ * This runs in the master process. A "stream" is its pipe from the stdout or stderr of a child,
+ * which runs jobs, or of the dispatcher, which logs their results.
+ *
+ * Text after the last newline, a "partial line", is held back while its job may still complete it.
+ * To tell, the master reads the child's "slot" in shared memory, where jobs have rising serial
+ * numbers. A child may run several jobs at once, so the oldest is taken to be the writer:
+ *
+ *     the child             oldest job     the master
+ *     job 7 prints "50%"    7              holds the text, and sets partial_line_job = 7
+ *     job 7 works on        7              finds the pipe empty, and keeps holding the text
+ *     job 7 has ended       8, or 0: none  finds the pipe empty, and logs "50%" with a newline
  */
 #include "worker/log/line_stream.h"
 

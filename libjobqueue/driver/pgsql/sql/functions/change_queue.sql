@@ -8,7 +8,8 @@
 -- second. A dead job has no entry.
 --
 -- A job that is subject to a concurrency or rate limit is "blocked" until the limit "admits" it.
--- Limits belong to a queue, so a moved job must pass those of the target anew.
+-- It waits in line with its "group", such as one tenant's jobs. Limits belong to a queue, so a
+-- moved job must pass those of the target anew.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
@@ -26,8 +27,9 @@
 -- 2. Before this call locks the job, a worker may run it, and it may start a child.
 -- 3. A job that now has attachments and a higher fence is therefore not moved, and gets ENOTFOUND.
 --
--- times[i] is the latest available_at that job i may keep if it is blocked or admitted. This
--- backdates a job that was at the front of its group, so that it stays ahead in the target.
+-- times[i] keeps a blocked or admitted job's place in line, which depends on its available_at.
+-- Suppose that A was pushed at 10:00 and B at 10:01. A's retry became due at 10:05, but A is ahead
+-- because it has been admitted. The move loses that status, so the caller backdates A to 10:00.
 CREATE OR REPLACE FUNCTION @.change_queue(
     source text, target text, dead boolean, dry_run boolean, ids text[], fences bigint[],
     times bigint[]
@@ -132,10 +134,8 @@ BEGIN
     UPDATE @.job AS j
     SET
         queue = target,
-        -- Restore the group, such as a tenant, with which the job was pushed. A limit on one job
-        -- name may have added a suffix, to let those jobs wait apart from the tenant's others. A
-        -- job without a group may have been put into the default group, whose name is the byte
-        -- 0x01.
+        -- Restore the group with which the job was pushed. Limits may have appended a suffix to it,
+        -- or replaced NULL by the default group, whose name is the byte 0x01.
         group_name = nullif({group_without_suffix}, decode('01', 'hex')),
         available_at = least(j.available_at, latest_at),
         admission = 0,

@@ -3,13 +3,24 @@
 -- Functions that run on the application's own connection, so that pushing or completing a job
 -- commits or rolls back together with the application's data.
 --
--- A reservation is identified by the job's primary key `seq` and by `nonce`, a random number per
--- fetch. A "journaled" job belongs to a chain or batch, and a "tracked" job keeps its result.
+-- For example, a handler can do this:
+--
+--   BEGIN;
+--   UPDATE orders ...;
+--   SELECT push_message(...);   inserts the job SendReceipt
+--   SELECT add_message(...);    asks a worker to push the unique job Reindex after the commit
+--   SELECT done(...);           completes the handler's own job
+--   COMMIT;
+--
+-- The commit may come much later, which has two consequences:
+-- - Locks last until then, so these functions do not take a unique key or lock a worker's row.
+-- - NOTIFY, which wakes idle workers, is delivered only then. It is normally skipped if no worker
+--   is idle. Here it is not, because a worker may become idle before the commit.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Pushes a job. Returns its id, message_id, and 'stored', 'duplicate' or 'full'. tx_push in
--- ../queries/application.sql describes the parameters, whose booleans are 0 or 1.
+-- Pushes a job with the id message_id. Returns that id, and 'stored', 'duplicate' or 'full'.
+-- tx_push in ../queries/application.sql describes the parameters, whose booleans are 0 or 1.
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
@@ -44,9 +55,9 @@ BEGIN
     END;
 END $$;
 
--- Leaves a message in the table `journal`, which a worker processes after the application's
--- transaction has committed. With a job_id, the message asks the worker to push that job or send it
--- a signal. Returns job_id and 'stored'.
+-- Leaves `message`, an encoded request, in the table `journal`, where a worker finds it after the
+-- commit. With a job_id, the request is to push that job or send it a signal. Returns job_id and
+-- 'stored'.
 CREATE OR REPLACE FUNCTION @.add_message(
     queue_name text, job_id text, message bytea, OUT id text, OUT result text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -58,13 +69,13 @@ BEGIN
         job_id,
         @.now_ms(), -- `mark` tells the worker when the message was written.
         message);
-    -- Notify even if no worker is idle now, because one may be by the time of the commit.
     PERFORM @.notify_queue(queue_name, due_at => 0, now_ms => @.now_ms(), always => true);
     id := job_id;
     result := 'stored';
 END $$;
 
--- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
+-- Locks a reservation until the transaction ends. Returns false if the worker has lost it. The
+-- job's primary key `seq` and `nonce`, a random number per fetch, identify the reservation.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
 RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
@@ -90,14 +101,14 @@ DECLARE
     worker_key int := (SELECT key FROM @.worker WHERE id = worker_id);
     settled bigint[];
 BEGIN
-    -- The job's end can create work. settle_series() announces that only to workers that are idle
-    -- now, but another may become idle before the application commits. So always notify if:
+    -- settle_series() below completes the job, but notifies only if a worker is idle now. So notify
+    -- here in the two cases in which the job's end creates work:
     -- 1. another job waits for this job's unique key;
     PERFORM @.notify({NOTIFY_DELAYED} || queue)
     FROM @.job
     WHERE seq = job_seq
         AND successor IS NOT NULL;
-    -- 2. the job counts against a limit (admission), or belongs to a chain or batch.
+    -- 2. the job counts against a limit (admission), or belongs to a chain or batch (journaled).
     PERFORM @.notify_queue(queue, due_at => now_ms, now_ms => now_ms, always => true)
     FROM @.job
     WHERE seq = job_seq
