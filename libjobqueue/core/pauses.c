@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Evaluates queue pauses and caches them for jobq_queue_reserve. The cache is valid until the
- * store's control version changes. That number comes back with each fetch and changes with every
- * pause, resume, restart or cancel request.
+ * Stores pauses, and answers whether a queue or a worker is paused.
  *
- * A request to pause or stop a worker is stored like the pause of a queue, under a name such as
- * ",stop,TARGET". No queue name contains a comma. The target is a host or a worker id.
+ * The store returns all pauses as one list. Requests to pause or stop workers are in the same list,
+ * under names that no queue can have:
  *
- * The end of a pause (`until_ms`) is a time on the store's clock, 0 for "until resumed", or
- * JOBQ__NOT_PAUSED (-1). A pause without a queue name is global: it applies to all queues.
+ *     pause->queue                      until_ms  meaning
+ *     "mail"                            10:30     that queue is paused until 10:30
+ *     NULL                              0         all queues are paused until resumed ("global")
+ *     ",pause,web-1"                    11:00     the workers on that host are paused until 11:00
+ *     ",stop,web-1:4711:a1b2c3000f2e"   ...       the worker with that id must stop
  *
- * A jobq_queue is the application's handle for the whole store, and not a single queue.
+ * The host or worker id is the request's "target". If several pauses apply, the latest end wins. If
+ * none does, the end is JOBQ__NOT_PAUSED (-1). Times are on the store's clock.
  */
 #include "core/pauses.h"
 
@@ -58,8 +60,8 @@ bool jobq__pause_is_for_workers(const jobq_pause *pause)
     return jobq__pause_target(pause, ",") != NULL;
 }
 
-/* Whether a request for `target` applies to the worker. A target that is a worker id also covers
- * the other ids of the same process or supervised pool (its instance; see job/id.h). */
+/* Whether a request for `target` applies to the worker. The worker ids of one process or supervised
+ * pool have a part in common, the "instance" (job/id.h). A request for one covers them all. */
 bool jobq__target_covers(const char *target, const char *worker_id)
 {
     return jobq__id_has_host(worker_id, target) || jobq__id_is_same_instance(worker_id, target);
@@ -117,6 +119,10 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
 
 /* ---- the cache ------------------------------------------------------------------------------- */
 
+/* An application that fetches jobs with jobq_queue_reserve caches the list in `queue`, its handle
+ * for the whole store. Each fetch returns the "control version", a number that changes with every
+ * pause or resume, and so shows whether the cache is current. */
+
 /* A caller whose queues are all paused does not fetch jobs, and so does not know the control
  * version. It passes -1, and the cache then expires by age. */
 static bool is_current(const jobq__pause_cache *cache, int64_t control_version, int64_t mono_ms)
@@ -151,8 +157,8 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
     if (control.pauses) {
         char id[JOBQ__WORKER_ID_SIZE];
 
-        /* Find out whether this process is paused. Any id that it generates matches the same
-         * targets. */
+        /* Find out whether this process is paused. A new id will do, because all ids of a process
+         * have the same host and instance. */
         jobq__id_new_worker(id);
         cache->caller_until_ms = jobq__worker_requests_of(control.pauses, id).paused_until_ms;
     }

@@ -3,10 +3,18 @@
  * Works out how far a job's rollback has got, and from which steps an operator may retry the job.
  * The console and the dashboard show both.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge. An undo is "pending" while it may still have to run, and the undos are
- * "requested" when the job gives up or is cancelled.
+ * A step is a named part of a handler whose outcome is stored. Its "undo" is a function that
+ * reverses it, and is pending while it may still have to run. For a job whose steps "reserve" and
+ * "charge" both have an undo, list->undos changes as follows:
+ *
+ *                                        is_requested  pending  done  undo state
+ *     no step has begun                  no            0        0     NONE
+ *     both steps have run                no            2        0     PENDING
+ *     the job gives up or is cancelled   yes           2        0     UNDOING
+ *     it is dead, with both undone       yes           0        2     UNDONE
+ *     or: it is dead, with one undone    yes           1        1     FAILED
+ *
+ * `list` also holds the job's steps and, as list->batch.first, the job itself.
  */
 #include "api/steps/undo_summary.h"
 
@@ -85,10 +93,13 @@ static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
 
 /* Marks the steps from which a dead job can be retried, going backwards from the last one.
  *
- * A retry from a step discards all later steps, and the step itself if it has succeeded. Suppose
- * that the steps are A, B and C, and that B has pushed child jobs and has an undo. Discarding B
- * would push the children a second time. A retry is then offered from C, and from B unless B has
- * succeeded, but neither from A nor from the very beginning ("fresh"). */
+ * A retry from a step discards all later steps, and the step itself if it has succeeded. A step
+ * that has both child jobs and an undo must not be discarded, because it would push the children a
+ * second time. If the steps are A, B and C, and B is such a step, a retry is offered:
+ *
+ *     from C                                always
+ *     from B                                unless B has succeeded
+ *     from A, or the beginning ("fresh")    never */
 static void add_allowed_retries(jobq_step_summary *summary, const jobq__step_list *list)
 {
     for (size_t i = summary->count; i-- > 0;) {

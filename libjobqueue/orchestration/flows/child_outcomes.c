@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Saves the result or error ("outcome") of each child job when it ends, and later combines all
- * outcomes into the "report" that the waiting job receives.
+ * Collects the outcomes of child jobs into the "report" that their parent job waits for.
  *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue, and `txn` is a transaction on that queue. The
- * transaction keeps its first error, so most calls on it need no check. Values are built in its
- * buffer, jobq__txn_encoder. jobq__txn_encoded copies that buffer, and jobq__txn_sealed also
- * adds a checksum.
+ * The children that a parent starts in one call form a batch, which the code calls a `flow`. When a
+ * child ends, up to two keys are stored under its index. The report is later built from those keys:
+ *
+ *     child         result key              failure key            outcome in the report
+ *     0 returns 42  42                                             DONE, 42
+ *     1 dies        JOBQ__RESULT_OF_FAILED  "disk full"            FAILED, "disk full"
+ *     2 is erased   JOBQ__RESULT_OF_ERASED                         FAILED, "the job was deleted"
+ *     3 still runs                                                 RUNNING
+ *
+ * The report is a single value, so its results and errors may total only 4 MiB. The batch's record
+ * (`summary`) counts those bytes as the children end.
+ *
+ * `txn` is a transaction on the parent's queue. It keeps its first error, so most calls on it need
+ * no check.
  */
 #include "orchestration/flows/child_outcomes.h"
 
@@ -134,7 +141,7 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     if (!txn->error)
         jobq__error_clear();
     jobq__child_outcome_encode(jobq__txn_encoder(txn), &outcome);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoded outcome, with a checksum */
     jobq__batch_free(&found);
 }
 
@@ -148,12 +155,7 @@ static jobq_slice result_key(jobq__txn *txn, jobq_slice flow, int64_t index)
     return jobq__member_result_key(txn, flow, no_label, index);
 }
 
-/* Returns what is stored for a child, which is one of:
- *
- *     an encoded result       it is done
- *     JOBQ__RESULT_OF_FAILED  it has failed, and read_failure has the cause
- *     JOBQ__RESULT_OF_ERASED  its data was erased
- *     a NULL slice            it has not ended, or was cancelled with the batch */
+/* Returns a NULL slice if the child has not ended, or was cancelled with the batch. */
 static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     return jobq__member_result_get(txn, result_key(txn, flow, index));

@@ -1,12 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads and saves the queue-wide counters behind concurrency and rate limits. A job with a limit
- * starts out "blocked". A "round" is one transaction that loads this state, admits (makes ready)
- * the jobs that the limits allow, and saves the state again.
+ * Loads and saves the record that holds a queue's totals for concurrency and rate limits.
  *
- * Jobs are divided into groups, for example by customer. Each group with jobs has a GROUP key, and
- * a RUNNABLE key while it could start another one (group_state.h). The queue's record has the
- * totals of all groups. queue_state.h describes each field.
+ * A job with a limit is blocked until a worker "admits" it, that is, makes it ready. Workers do
+ * that in "rounds": transactions that load this record, admit jobs, and save the record again.
+ *
+ * Suppose that the queue may run 10 jobs at once, each customer's group of jobs 2, and the job name
+ * Export 1. Alice is running 2 jobs, one of them an export. Bob has just pushed an ordinary job.
+ * Each group has its own record (group_state.h), and the queue's record says:
+ *
+ *     active_groups    2        Alice and Bob have jobs
+ *     runnable_groups  1        only Bob could start another
+ *     usage            2 of 10  how much of the queue's own limit is in use
+ *
+ * A limited name, tag or argument, here Export, is a "selector". Its limit applies across groups,
+ * so its state belongs to the queue too, as the field `lanes`. That includes the "wait lists",
+ * which say whose jobs are next when an export may start (wait_list.h).
+ *
+ * queue_state.h describes the other fields, which only guide the search for jobs to admit.
  */
 #include "orchestration/limits/queue_state.h"
 
@@ -30,13 +41,12 @@ bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_stat
     jobq__decoder in = jobq__record_open(value);
 
     out->last_served_turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
-    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);   /* GROUP keys */
-    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT); /* RUNNABLE keys */
-    out->scan_from = jobq__decode_bytes(&in); /* where a scan of all groups continues */
+    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
+    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
+    out->scan_from = jobq__decode_bytes(&in);
     out->has_damaged_index = jobq__decode_byte(&in);
     out->has_default_group = jobq__decode_byte(&in);
-    out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS); /* extra groups to read */
-    /* `lanes` is the state of the limits on job names, tags and arguments. */
+    out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS);
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
     jobq__queue_lanes_decode(&out->lanes, &in);
     out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
@@ -70,11 +80,7 @@ void jobq__queue_state_put(jobq__txn *txn, const jobq__queue_state *queue)
                      jobq__txn_sealed(txn)); /* `value` with a checksum */
 }
 
-/* Writes the queue's record, or deletes it if the queue has become idle.
- *
- * A job name, tag or argument can have a limit too, and is then called a "selector". Such limits
- * apply across groups, so their state is saved here, as queue->lanes. It includes "wait lists",
- * indexes like RUNNABLE of the groups whose jobs wait for a selector (wait_list.h). */
+/* Ends a round: writes the queue's record, or deletes it if the queue has become idle. */
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 {
     bool uses_selectors;
@@ -91,8 +97,9 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
         jobq__queue_state_put(txn, queue);
 }
 
-/* Updates the usage of the queue and of `selectors` after the JOBQ_ADMISSION_* flags of `count`
- * jobs have changed. The flags say what a job occupies, such as a concurrency slot. */
+/* Updates the usage after `count` jobs were admitted or have ended, for example. The flags
+ * (JOBQ_ADMISSION_*) say what each job occupied before and occupies now, such as a concurrency
+ * slot. */
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count)
 {

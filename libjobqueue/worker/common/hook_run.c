@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads the dead job whose failure hook (the handler's `failed` callback) is about to run. The hook
- * is itself queued as a job, and is the worker's current job here.
+ * Loads the dead job that a handler's `failed` callback (its failure hook) receives.
+ *
+ * When job A dies, its callback is queued as a separate "hook job", H. Here, worker->job is H, and
+ * jobq__hook_open must put A into worker->dead_job before the callback runs:
+ *
+ * 1. A child process usually receives A from the process that fetched H, encoded after H's body.
+ * 2. Otherwise A is read from the store.
+ * 3. If that fails, the callback does not run, and H is tried again later.
  */
 #include "worker/common/hook_run.h"
 
@@ -24,7 +30,7 @@ static void retry_later(jobq_job *job)
     if (may_postpone)
         jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, RETRY_MS);
     else
-        jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* the usual backoff */ -1);
 }
 
 /* Reads the dead job into worker->dead_job. Returns 0 or an error code. A child process that had to
@@ -52,8 +58,8 @@ static int load_from_store(jobq_worker *worker)
     return rc;
 }
 
-/* Returns JOBQ_STEP_HOOK if the hook can run, and 0 if it cannot. In a pool, the dead job usually
- * arrives with the hook job, as `packed_n` encoded bytes after its body. */
+/* Returns JOBQ_STEP_HOOK, which tells the worker's loop to run the callback, or 0 if it cannot run.
+ * `packed_n` is the size of the encoded dead job after the body, or 0 if there is none. */
 int jobq__hook_open(jobq_worker *worker, size_t packed_n)
 {
     const jobq_slice body = worker->job.body;

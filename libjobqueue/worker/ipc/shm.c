@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Creates the memory that the processes of a worker share, and the pipes by which they wake each
- * other. There are four mappings, all made before the first fork:
+ * other. The dispatcher process fetches jobs and sends them to child processes, which run them. The
+ * master process supervises both.
  *
- * - the control block (the state of the whole worker), followed by one "slot" per child process;
- * - a buffer per slot for a job body that is too large for the slot's ring buffer;
- * - the same for a large result;
- * - the delivery table, with one entry per reserved job.
+ * There are four mappings, all made before the first fork. For 4 children that each run one job at
+ * a time, they hold:
+ *
+ *     control_block    the state of the whole worker, followed by 8 "slots". A slot has one child's
+ *                      state, a ring buffer of jobs for it, and one of results from it.
+ *     body_buffers     8 buffers, one per slot, for a job body that is too large for the ring
+ *     result_buffers   the same for a result
+ *     deliveries       4096 entries for reserved jobs, which thus survive a crash of the dispatcher
  *
  * A worker without children has only the control block. The buffers occupy only address space until
  * they are used.
@@ -22,8 +27,7 @@
 #include "util/error.h"
 #include "util/platform.h"
 
-/* The delivery table holds prefetched, running and finished jobs until their outcomes are stored.
- * It has this many entries per child, plus some for each further job that it can run at once. */
+/* A job occupies an entry of `deliveries` from its prefetch until its outcome is stored. */
 enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_PER_CONCURRENT_JOB = 2 };
 enum { SLOTS_PER_PROCESS = 2 }; /* a replacement starts before the old child exits */
 
@@ -39,7 +43,8 @@ static size_t control_block_size(void)
     return round_to_pages(sizeof(jobq__control_block));
 }
 
-/* slot.c shows the layout. The cache line leaves room to align the rings. */
+/* A child runs up to `concurrency` jobs at once. Each needs a jobq__run, a progress report and a
+ * log (slot.c shows the layout). The cache line leaves room to align the rings. */
 static size_t slot_size(uint32_t concurrency)
 {
     const size_t rings = JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE + JOBQ__RESULT_RING_SIZE;
@@ -84,8 +89,7 @@ static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
     return 0;
 }
 
-/* Creates what only a worker with children needs. `concurrency` is the number of jobs that a child
- * can run at once. */
+/* Creates what only a worker with children needs. */
 static int create_pool_resources(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                                  size_t max_body, size_t max_result)
 {

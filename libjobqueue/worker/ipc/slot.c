@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations on a slot, the shared memory through which one child process receives jobs and reports
- * on them (see slot.h). A "run entry" describes one running job. Its delivery_number is that job's
- * serial number, or 0 if the entry is free.
+ * Operations on a slot, the memory that one child process shares with the dispatcher process, which
+ * sends it jobs. For a child that can run N jobs at once, it is laid out as follows:
  *
- * A slot is laid out as follows, where N is the number of jobs that a child can run at once:
- *
- *     jobq__slot, which includes run entry 0
- *     the data of the job ring, then of the result ring
+ *     jobq__slot               the child's state (slot.h), including run entry 0
+ *     job ring                 a ring buffer from the dispatcher to the child
+ *     result ring              a ring buffer from the child to the dispatcher
  *     run entries 1 to N - 1
- *     N progress reports
- *     N job logs
+ *     N progress reports       one for each run entry
+ *     N job logs               likewise
+ *
+ * The "run entries" tell other processes what the child is running. Reserved jobs get serial
+ * numbers. If the entries' delivery_number fields are 41, 0 and 38, then two jobs are running, job
+ * 38 is the older, and entry 1 is free.
+ *
+ * A job body or result that is too large for its ring goes into an `overflow` buffer outside the
+ * slot.
  */
 #include "worker/ipc/slot.h"
 
@@ -120,7 +125,8 @@ void jobq__slot_wake(jobq__slot *slot)
         jobq__os_word_wake(&slot->wakeup);
 }
 
-/* `seen` is the value of the futex slot->wakeup from before the child last looked for work. */
+/* Sleeps on the futex slot->wakeup. The child reads that counter as `seen`, say 7, before it looks
+ * for work. If a job arrives after it has looked, the counter is 8, and it does not sleep. */
 void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
 {
     atomic_store(&slot->sleeping, JOBQ__ASLEEP);
@@ -130,7 +136,7 @@ void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
 }
 
-/* Frees the buffer that held a body too large for the ring, and returns its pages to the kernel. */
+/* Marks the overflow buffer as free, and returns its pages to the kernel. */
 void jobq__slot_release_body(jobq__slot *slot, char *overflow)
 {
     const int64_t used = atomic_load(&slot->overflow_used);

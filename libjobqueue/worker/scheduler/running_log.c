@@ -1,21 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets operators see a job's log while the job runs. The log goes into the job's history when the
- * attempt ends. Until then, it is stored inside the job's progress value, which progress.c writes
- * periodically.
+ * Lets operators see a job's log while the job runs.
  *
- * The child process that runs the job writes the log to shared memory (child->slot). This file
- * copies it to the worker's record of the job (inflight->log), and from there into
- * inflight->progress.
+ * The store has no separate field for that log. It shares one encoded value with the job's
+ * progress, as in {40 of 100, log: "Reading users.csv"}. With `inflight` as the worker's record of
+ * the job, the log takes this path:
+ *
+ * 1. The child process that runs the job writes it to shared memory (child->slot).
+ * 2. jobq__running_log_read copies it to inflight->log.
+ * 3. jobq__running_log_embed puts it into inflight->progress, which progress.c stores periodically.
+ * 4. When the attempt ends, the log goes into the job's history, so jobq__running_log_finish
+ *    removes it from the progress.
  */
 #include "worker/scheduler/running_log.h"
 
 #include "core/job/result.h"
 #include "worker/scheduler/job_table.h"
 
-/* An application may complete a job in its own transaction, with a "done statement"
- * (jobq_job_done_statement). Under REPEATABLE READ, that statement fails if a log was written to
- * the job's row meanwhile. Such a job's log is therefore not stored while it runs. */
+/* A handler may ask for a "done statement", SQL that completes the job in the handler's own
+ * transaction. Under REPEATABLE READ, that statement fails if the worker has written a log to the
+ * job's row during the transaction. Such a job's log is therefore not stored while it runs. */
 static bool may_store_running_log(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (scheduler->running_log->is_disabled)
@@ -23,9 +27,9 @@ static bool may_store_running_log(const jobq__scheduler *scheduler, const jobq__
     return !jobq__jobs_has_done_statement(scheduler, inflight);
 }
 
-/* A job may ask for its done statement only after its log has been written. If such a job does not
- * complete, the worker stops storing the logs of all running jobs, so that the retry can
- * succeed. */
+/* The check above comes too late if the log is stored first, and the handler then asks for its done
+ * statement. If that attempt fails, its retry could fail in the same way, so the worker stops
+ * storing the logs of all running jobs. */
 static void omit_running_logs_after_conflict(jobq__scheduler *scheduler,
                                              const jobq__inflight *ended)
 {
@@ -85,9 +89,8 @@ static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__infligh
     return encoded.n == 0 || jobq__stored_result_read(encoded, &batch->arena, out);
 }
 
-/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. The store keeps both
- * in one value, so writing the log alone would erase the progress. After an error nothing changes.
- * Returns whether there is any progress to store. */
+/* Replaces the log inside inflight->progress, or removes it if log.p is NULL. After an error
+ * nothing changes. Returns whether there is any progress to store. */
 bool jobq__running_log_embed(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_slice log)
 {
     jobq__stored_result progress = {0};
@@ -102,9 +105,8 @@ bool jobq__running_log_embed(jobq__scheduler *scheduler, jobq__inflight *infligh
     return inflight->progress.n > 0;
 }
 
-/* Updates the progress of an ended attempt. A suspended job (one that waits to be continued) keeps
- * its log there. For any other job the log is removed, because it goes into the history.
- * Setting final_progress_dirty makes the worker store the changed progress with the outcome. */
+/* A suspended job, which waits to be continued in a later run, keeps its log in the progress.
+ * final_progress_dirty makes the worker store the changed progress with the outcome. */
 void jobq__running_log_finish(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     omit_running_logs_after_conflict(scheduler, inflight);

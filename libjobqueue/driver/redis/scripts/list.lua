@@ -39,13 +39,16 @@ local page = {
     infos = {}, -- the reply
 }
 
--- A cursor is "rank.section.position". The position is a job's place in a stream or sorted set.
--- Ready jobs come from several of those, which rank and section identify; otherwise both are 0.
+-- A cursor is "rank.section.position". Most states need only the position, a job's place in a
+-- stream or sorted set, and have "0.0.position". Ready jobs are spread over 20 streams, so `rank`
+-- selects the stream, and `section` its returned, new or due jobs (includes/page_ready.lua).
 local cursor_rank, cursor_section, cursor_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 
--- Adds a job from the sorted set :retrying to the page, unless its retry is already running. During
--- its backoff the job is a record. It then moves to a stream, and the hash :ids has its location,
--- "stream number:entry id".
+-- Adds a job from the sorted set :retrying to the page. The job is at one of three stages:
+--
+--   in its backoff  a record, without a location in the hash :ids                       listed
+--   ready again     a stream entry; the location "3:1700-0" means entry 1700-0 of :p3   listed
+--   running again   the same, but the entry is pending for a live worker (`consumer`)   skipped
 local function add_retrying_job(id, position)
     local cursor = make_cursor(0, 0, position)
     local location = call('HGET', page.queue .. ':ids', id)
@@ -77,13 +80,13 @@ local function from_hex(text)
 end
 
 -- Lists the blocked jobs of one group, or of all. The members of the sorted set :blocked are binary
--- strings that start with the group. A cursor must be printable, so it has one in hexadecimal.
+-- strings that start with the group. A cursor's position is the last member listed, in hexadecimal.
 local function list_blocked(group)
     local from = '-'
     local to = '+'
     if group ~= '' then
-        -- A limit on some jobs of the group "acme" files them under "acme<separator><suffix>". The
-        -- range covers these names as well as "acme" itself.
+        -- Jobs of "acme" that also wait for another limit, such as one on their name, are stored
+        -- under "acme<separator><suffix>". The range covers them too.
         from = '[' .. group
         to = '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end

@@ -1,8 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""Stores the exception of a durable step (see jobqueue/steps.py), and recreates it in later runs.
+"""Stores the exception of a step, and recreates it in later runs of the job.
 
-The handler does not see the original exception. It gets Suspended, which ends this run of the job.
-The next run tries the step again or, after its last try, gets StepFailed.
+A step is a part of a handler whose outcome is stored (jobqueue/steps.py). Each failed try ends the
+run, and the handler later starts again from the top. If the step "charge" has two tries:
+
+    run  the step's function  the step's state  the handler gets
+    1    raises OSError       "suspended"       Suspended; run 2 follows after the backoff
+    2    raises OSError       "failed"          Suspended; run 3 follows at once
+    3    is not called        "failed"          StepFailed, which it may catch
+
+The handler thus never sees the OSError itself. Runs 1 and 2 use prepare_failure(), and run 3 uses
+stored_failure(). A step's "undo", the function that reverses it, is retried in the same way.
 """
 from __future__ import annotations
 
@@ -38,8 +46,10 @@ def prepare_failure(
 ) -> Callable[[], Outcome]:
     """Rolls back the step's transactions, and returns a function that stores its failed try.
 
+    Storing is separate because it blocks, so an async caller does it in a thread. An error that
+    concerns the whole attempt, such as the job's timeout, is raised instead.
+
     `begun` is the C library's reply when the step began. `timed_out` refers to the step's timeout.
-    An error that concerns the whole attempt, such as the job's timeout, is raised instead.
     """
     if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
         raise error
@@ -61,8 +71,7 @@ def prepare_failure(
             raise error from error.__cause__
         if Outcome(*fields).state == "suspended":  # the step has tries left
             _note_retry(job, error, is_undo=begun.state == "undo")
-        # After the last try, the state is "failed", but the library suspends the job then too.
-        # This run therefore ends, and the handler gets StepFailed in the next one.
+        # Raise Suspended after the last try too, although the step's own state is then "failed".
         return outcome_or_suspend(name, ("suspended",) if job.is_suspended() else fields)
 
     context = contextvars.copy_context()  # log handlers such as Sentry's read it
@@ -70,11 +79,11 @@ def prepare_failure(
 
 
 def _note_retry(job: Job, error: Exception, is_undo: bool) -> None:
-    """Keeps the error of a try that will be repeated, for the code that ends the run."""
+    """Keeps the error of a try that will be repeated, for the worker's event listeners."""
     run = Run.of(job)
     run.retried_error = error
     if is_undo:
-        run.has_failed_undo = True
+        run.has_failed_undo = True  # makes the worker log the error
     else:
         log_failed_attempt(job, "suspended", error)
 

@@ -3,11 +3,14 @@
 -- Stores jobs as blocked. A job that has a group, such as a customer, is blocked until a worker
 -- finds that the group's concurrency and rate limits allow it to run, and "admits" it.
 --
--- Blocking a job writes three things:
---   - its "record" in the hash :jobs (records.lua)
---   - its place in line, a member of the sorted set :blocked (blocked.lua). A group is ordered by
---     priority, then by available (due) time, then by sequence number.
---   - an entry in the journal, the queue's event log, from which workers learn of the job
+-- Blocking "job-a", of the group "acme" and with priority 3, writes three things:
+--   - its "record", the job with its state, in the hash :jobs (records.lua)
+--   - an entry in the journal, the queue's event log, which tells workers that "acme" has a new job
+--   - its place in line, a member of the sorted set :blocked (blocked.lua). All scores are 0, so
+--     the members are sorted by their bytes:
+--
+--       group  NUL  front (0) or back (1)  9 - priority  available (due) time  sequence  id
+--       acme   0    1                      6             10:05                 3001      job-a
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -18,9 +21,9 @@
 
 local last_sequence = {} -- by queue
 
--- Returns a number that orders the jobs of a group that are pushed within one millisecond. A script
--- stores at most RDS_BATCH jobs. Its first call adds that many to the queue's counter, and the
--- script then owns the numbers above the new value: 3001 to 4000 if the counter has become 3000.
+-- Returns the sequence number for a new job's `meta`, which keeps the push order within one
+-- millisecond. A script stores at most RDS_BATCH jobs, so it reserves that many numbers at once:
+-- 3001 to 4000 if the queue's counter has become 3000.
 local function next_sequence(queue)
     if not last_sequence[queue] then
         last_sequence[queue] = call('HINCRBY', queue .. ':coordinator', 'sequence', RDS_BATCH)
@@ -33,7 +36,7 @@ end
 -- the future, and otherwise 0. Jobs are blocked only once they are due, so a future time means that
 -- the server's clock was set back.
 local function latest_future_time(queue, group, priority)
-    -- A member up to its available time: group, NUL, 1 (not moved to the front) and priority.
+    -- The bytes of a member before its available time.
     local prefix = group .. struct.pack('BBB', 0, 1, JOBQ__TOP_PRIORITY - priority)
     local from = '[' .. prefix .. struct.pack('>i8', current_time() + 1)
     local to = '(' .. prefix .. '\127' -- above the first byte of any time
@@ -56,8 +59,8 @@ local function block_jobs(queue, records)
     for i, record in ipairs(records) do
         local id = record.id
         local group = group_of(record.job)
-        local admission = admission_of(record.meta)
-        -- For an admitted job, callers may pass the number of its stream: 13 means priority 3.
+        local admission = admission_of(record.meta) -- flags for what it occupies of the limits
+        -- Callers may pass a stream's number. Admitted jobs of priority 3 are in stream 13.
         record.priority = record.priority % RDS_PRIORITIES
 
         -- If a job was blocked at 10:05 and the clock was then set back to 10:00, this job also
@@ -71,8 +74,8 @@ local function block_jobs(queue, records)
         end
 
         -- A job that was admitted and is now blocked again has already waited for its turn, so it
-        -- goes to the front of its group. The workers are told that its share of the limits is
-        -- free. A blocked record uses `time` only for this marker.
+        -- goes to the front: blocked_member() looks for GOES_FIRST in the otherwise unused `time`.
+        -- The journal tells the workers that the job's share of the limits is free.
         if admission == JOBQ_ADMISSION_NONE then
             record.time = 0
         else
