@@ -3,15 +3,23 @@
  * Buffers a worker's statistics for the dashboard. metrics.c calls jobq__activity_add after each
  * attempt at a job, and jobq__activity_flush periodically.
  *
- * The attempts are counted per queue, job name and ten-minute period, in entries (jobq_activity)
- * for the store's table of time series (activity_log.h). For example:
+ * The statistics become entries (jobq_activity) in the store's table of time series. There are up
+ * to three for each queue, ten-minute period and job name (the entry's `label`). For the SendMail
+ * jobs of the queue "mail" from 10:20 to 10:30:
  *
- *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
- *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
+ *     JOBQ__ACTIVITY_   sums                                  peak
+ *     NAME              98 done, 2 failed, 100 runs in 30 s   the longest run, 4 s
+ *     USAGE             100 runs measured, 12 s of CPU time   the most memory, 64 MB
+ *     FAILURE                                                 the last failure, at 10:27
  *
- * A flush writes the entries, and then deletes stored ones in two ways. Trimming limits the number
- * of a queue's entries: the store goes by their total `weight`, and each entry here weighs 1.
- * Expiry deletes the entries of any queue that are too old.
+ * All workers write to the same entries. The store adds their sums and keeps the greatest peak, so
+ * each worker sends only what it has counted since its last flush. A flush does this:
+ *
+ * 1. It writes the entries.
+ * 2. Now and then it "trims" a queue, which keeps the newest MAX_NAME_ENTRIES of NAME and of USAGE.
+ *    The store counts entries by their `weight`, which is 1 for those written here.
+ * 3. Once per period it "expires" other kinds, which deletes by age in all queues.
+ * 4. It resets the counters, even if the write has failed.
  *
  * Each queue also has a buffer of completed jobs (history_writer.h) and a sampler of its length
  * (backlog_sampler.h), to which this file only forwards calls.
@@ -48,8 +56,8 @@ enum {
 
 /* The unwritten statistics of one job name. */
 typedef struct {
-    jobq_activity attempts; /* JOBQ__ACTIVITY_NAME: outcomes and run time; peak = longest run */
-    jobq_activity usage;    /* JOBQ__ACTIVITY_USAGE: CPU time; peak = most memory */
+    jobq_activity attempts; /* JOBQ__ACTIVITY_NAME */
+    jobq_activity usage;    /* JOBQ__ACTIVITY_USAGE */
     /* The latest failure, if any. `failure` is the job's id, a NUL byte and the error's class. */
     int64_t failed_at_ms;
     size_t failure_size;
@@ -67,8 +75,7 @@ struct jobq__queue_activity {
     /* Owns the job names, which are the labels of their entries. */
     jobq__arena labels;
 
-    /* How many more entries of each kind may be written without a trim. A trim is due once the
-     * number is negative. It starts at 0, so the first write makes one due. */
+    /* Countdowns of written entries, for trim_if_due. */
     int64_t name_entries_until_trim, usage_entries_until_trim;
     int64_t attempts_until_first_trim; /* see PROMPTLY_TRIMMED_QUEUES */
 
@@ -242,8 +249,6 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
 
 /* ---- flushing -------------------------------------------------------------------------------- */
 
-/* Appends an entry for the name's latest failure. Its `peak` is the time, because the store keeps
- * the greatest peak that any worker writes. */
 static void collect_failure(const name_entries *entries, jobq__buf *out)
 {
     jobq_activity entry = entries->attempts;
@@ -277,9 +282,9 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
     }
 }
 
-/* Deletes the queue's oldest entries of one kind beyond MAX_NAME_ENTRIES. The store must read them
- * all for that. A process therefore trims after its first write, and then each time that it has
- * written another tenth of the limit. */
+/* A trim makes the store read all of the queue's entries of that kind, so it waits until the
+ * countdown is negative. That starts at 0: a process trims after its first write, and then each
+ * time that it has written another tenth of the limit. */
 static int trim_if_due(jobq__store *store, jobq_slice queue, uint8_t kind,
                        int64_t *entries_until_trim, int64_t now_ms)
 {
@@ -360,8 +365,7 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
         if (activity->queues[i]->attempts_until_first_trim <= 0)
             rc = trim_queue(activity->queues[i], store, activity->last_attempt_ms);
 
-    /* Delete expired entries at the first flush of each period. Backlog sampling does so too, but a
-     * process that ends within seconds takes no sample. */
+    /* Backlog sampling also expires entries, but a short-lived process takes no sample. */
     if (rc == 0 && activity->flushed_period != activity->last_attempt_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(expiring_kinds) && rc == 0; i++)
             rc = jobq__activity_expire(store, expiring_kinds[i], activity->last_attempt_ms);

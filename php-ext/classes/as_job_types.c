@@ -3,9 +3,19 @@
  * Reads the declared types of constructor parameters and return values. A payload contains no class
  * names, so the worker rebuilds a job's objects from these types.
  *
- * PHP has no syntax for the class of an array's elements, so this file also defines an attribute:
+ * PHP has no syntax for the class of an array's elements, so this file also defines #[ArrayOf]:
  *
  *     __construct(Money $total, #[ArrayOf(Line::class)] array $lines)
+ *
+ * Each declaration is described by a php_jobq_declared:
+ *
+ *     for                    type    parameter   array_of
+ *     $total                 Money   "total"     NULL
+ *     $lines                 array   "lines"     the attribute
+ *     an element of $lines   Line    "lines"     NULL
+ *     a result `: void`      unset   NULL        NULL
+ *
+ * Its `scope` and `called_scope` are the classes that `self` and `static` stand for.
  */
 #include "php_jobqueue.h"
 
@@ -106,6 +116,7 @@ zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_decla
     return SUCCESS;
 }
 
+/* Throws a PayloadException for a value that does not have the declared type. */
 zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
                                  const php_jobq_path *location, const char *explanation)
 {

@@ -3,9 +3,20 @@
  * Creates flows: chains, batches and graphs of jobs, which are their "members". The caller uses
  * jobq_flow_new, jobq_flow_add for each member, and jobq_flow_commit. The file follows that order.
  *
- * A flow can be large, so it is stored in chunks, each with one transaction (chunk_writer.h). A
- * batch is stored while members are added. A chain or graph stays in memory until the end, so that
- * its dependencies can be validated first.
+ * A flow is stored in its "home", the queue of its first member. It has a "summary", the record of
+ * its settings and counters. Members that can run at once are enqueued. A job that must wait, such
+ * as the second of a chain or a `then` callback, is kept in a record called a "node".
+ *
+ * A flow can be large, so it is written in chunks of one transaction each (chunk_writer.h):
+ *
+ *     flow                 call                      writes
+ *     batch of 1200 jobs   jobq_flow_add, job 501    the summary, callbacks and jobs 1 to 500
+ *                          jobq_flow_add, job 1001   jobs 501 to 1000
+ *                          jobq_flow_commit          the other 200
+ *     chain A, B, C        jobq_flow_commit          the summary, callbacks, nodes and job A
+ *
+ * A batch can thus be running before its commit. If the commit never succeeds, jobq_flow_free stops
+ * it. A chain or graph stays in memory until the commit, which first validates its dependencies.
  */
 #include <jobqueue/sys/binding.h>
 #include <string.h>
@@ -21,8 +32,8 @@ enum { MAX_GRAPH_MEMBERS = 100000, MAX_BATCH_MEMBERS = 2000000000 };
 
 struct jobq_flow {
     jobq_queue *queue;
-    jobq__flow_summary summary; /* the flow's stored record; `created` counts the members so far */
-    /* The flow is stored in its "home" queue. That queue and the name are its first member's. */
+    jobq__flow_summary summary; /* `created` counts the members so far */
+    /* `name` is the job name of the first member. */
     char id[JOBQ_FLOW_ID_SIZE], home[JOBQ__QUEUE_SIZE], name[256];
     char given_id[JOBQ_FLOW_ID_SIZE]; /* replaces the generated id (jobq_flow_set_id), or "" */
     jobq__flow_alias alias; /* the application's unique name for the flow, such as "import-42" */
@@ -144,8 +155,7 @@ static int prepare_job(jobq_flow *flow, jobq_message *message, const char *key, 
                                 flow->queue->conf->s.max_payload, link, index, push);
 }
 
-/* Adds the jobs for then, catch and finally to the first chunk. Each is stored as a "node", the
- * record that holds a job until it is time to enqueue it. */
+/* Adds the nodes of then, catch and finally to the first chunk. */
 static int add_callbacks(jobq_flow *flow, bool is_last)
 {
     jobq__flow_summary *summary = &flow->summary;
@@ -324,7 +334,7 @@ static int store_graph(jobq_flow *flow)
     for (size_t i = 0; i < graph->count; i++)
         narrow_shared_tags(flow, graph->members[i].tags, /* is_first */ i == 0);
 
-    /* The first chunk is still empty. Begin it again, because an old chunk counts as full. */
+    /* A chunk counts as full after a minute. Restart the clock of the first, which is empty. */
     jobq__chunk_begin(&flow->writer);
     for (size_t i = 0; i < graph->count && rc == 0; i++) {
         rc = finish_chunk_if_full(flow);

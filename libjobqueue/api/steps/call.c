@@ -1,30 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements a "call": a handler pushes child jobs and waits for their results, as in
- * $job->callAll('resize', $children). A call is a step, a named part of a handler whose state is
- * stored in a record among the job's key-value pairs (doc/internals/steps.md).
+ * Implements a "call", in which a handler pushes child jobs and waits for their results. The parent
+ * occupies no process meanwhile: it is suspended, and its handler later runs again from the top.
  *
- * The parent occupies no process while it waits. It is suspended until a key that it "awaits" is
- * written, and its handler then runs again from the top:
+ * A call is a step, a named part of a handler whose state is stored (doc/internals/steps.md). Its
+ * children run as a batch, the call's "flow". It uses three of the parent's key-value pairs:
  *
- * 1. The first run stores the step's record and a "marker", a key which says that the parent still
- *    wants the results. It pushes the children as a batch (the call's "flow"), and suspends the
- *    job.
- * 2. When all children have ended, the flow replaces the marker with a "report" of their outcomes.
- *    The parent awaits the report's key, and so wakes up.
- * 3. The next run copies the report into the record. Later runs only read the record.
+ *     record   the step's state, and each child's outcome as the parent last saw it
+ *     marker   tells the flow that the parent still wants the results
+ *     report   the flow's answer; the parent "awaits" this key, so writing it wakes the parent
+ *
+ * Each time the handler reaches the call, advance_call acts on the record's state. For
+ * $job->callAll('resize', [$a, $b]):
+ *
+ *     run   state          what happens
+ *     1     RUNNING        start_generation stores the record and the marker, pushes A and B, and
+ *                          suspends the parent. When both have ended, the flow replaces the marker
+ *                          with the report.
+ *     2     SUSPENDED      resume_call moves the report into the record. The handler continues.
+ *     3...  DONE, FAILED   The handler gets the outcomes from the record.
+ *
+ * Outcomes use the same constants. A RUNNING call is one that has yet to be started or restarted,
+ * whereas a RUNNING child is one that is not known to have ended.
  *
  * A timeout of the call or a cancellation of the parent cancels the active children. A retry of the
  * parent reopens the same flow with the next `generation` number. That number is part of the keys
  * of the marker and the report, so an old report is not mistaken for the new one.
- *
- * advance_call, near the end, chooses what to do from the record's state:
- *
- *     RUNNING        the call is new or must be restarted     start_generation
- *     SUSPENDED      it is waiting for the children           resume_call
- *     DONE, FAILED   it has ended                             nothing
- *
- * A child's outcome is RUNNING for as long as the child is not known to have ended.
  */
 #include "api/steps/call.h"
 
@@ -214,8 +215,8 @@ static int delete_report_and_restart(jobq__call *call, jobq_slice report_key, jo
     int rc;
 
     record.state = JOBQ_STEP_RUNNING;
-    /* save_record would replace the report's outcomes with the older ones in call->step->record,
-     * which the write of a RUNNING record does not update. */
+    /* Writing a RUNNING record leaves the old outcomes in call->step->record. save_record would
+     * reload them from there, and lose those that were just read from the report. */
     rc = jobq__call_encode(call, &record);
     rc = rc < 0 ? rc : jobq__steps_write(call->job, call->step, &write);
     return rc < 0 ? rc : start_generation(call, step_out);
@@ -244,8 +245,7 @@ static int resume_call(jobq__call *call, jobq_step *step_out)
     return finish_call(call, JOBQ__KEY_REPORT);
 }
 
-/* Resumes a waiting call (SUSPENDED), or starts a new or retried one (RUNNING). A call that has
- * ended needs nothing. *step_out is set only if the job is suspended. */
+/* Sets *step_out only if the job is suspended. */
 static int advance_call(jobq__call *call, jobq_step *step_out)
 {
     if (call->step->record.state == JOBQ_STEP_SUSPENDED)
@@ -256,9 +256,9 @@ static int advance_call(jobq__call *call, jobq_step *step_out)
                                     : finish_call(call, JOBQ__KEY_MARKER);
 }
 
-/* Runs each time the handler reaches the call. On entry, step_out->state is JOBQ_STEP_UNDO if the
- * call is to be undone. On return, *step_out says whether the call is suspended, has ended, or
- * needs its undo to be run. */
+/* The entry point. step_out->state comes in as JOBQ_STEP_UNDO if the parent is rolling its steps
+ * back (call_undo.c). On return, *step_out says whether the call is suspended, has ended, or needs
+ * the application's undo function to be run. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out)
 {

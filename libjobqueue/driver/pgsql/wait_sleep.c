@@ -1,13 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sleeps until a NOTIFY that concerns a wait (wait.c) arrives, or a timer expires.
+ * An idle worker, or a client that waits for a job's end, alternates between querying the store and
+ * sleeping (wait.c). This file is the sleep. It ends for the first of these reasons that applies:
  *
- * If every idle worker reacted to a new job, all but one would fetch in vain. A "wakeup" is a
- * notification that avoids this by naming one worker (wakeup.c):
+ *     PG_SLEEP_   on                    or at           the caller then
+ *     WOKEN       a readable wake_fd                    returns
+ *     JOBS        PG_NOTIFY_READY       due_us          fetches the new or due job
+ *     CONTROL     PG_NOTIFY_CONTROL                     queries for a pause, restart or cancel
+ *     CHECK       PG_NOTIFY_DELAYED     next_check_us   queries for jobs and a new due_us
+ *     TIMEOUT                           timeout_at_us   returns
  *
- * 1. Every worker starts a timer, which expires at once only for the named worker.
- * 2. That worker's fetch sends an acknowledgement, which cancels the other timers.
- * 3. If that worker is dead, the next timer expires and another worker fetches the job.
+ * If every idle worker reacted to a new job, all but one would fetch in vain. PG_NOTIFY_WAKEUP
+ * avoids this by naming one worker, say A (wakeup.c):
+ *
+ * 1. Each worker starts a timer that ends its sleep with PG_SLEEP_JOBS. Only A's expires at once.
+ * 2. A's fetch sends PG_NOTIFY_ACKNOWLEDGED, which cancels the other timers.
+ * 3. If A is dead, the next timer expires and another worker fetches the job.
  */
 #include <poll.h>
 #include <string.h>
@@ -44,7 +52,7 @@ static bool is_awaited(const pgsql_wait *wait, const char *name)
 
 typedef struct {
     bool ready;           /* a job is ready, or the awaited job has ended */
-    bool due_earlier;     /* a new delayed job may be due before the timer */
+    bool due_earlier;     /* a new delayed job may be due before timers->due_us */
     bool control_changed; /* there is a new pause, restart or cancel request */
 } notifications;
 

@@ -3,17 +3,22 @@
  * Sends the outcomes of a worker's jobs to Redis. Each outcome, such as done, retry or dead, is a
  * "settlement". They arrive in an exchange, the call that also reserves the worker's next jobs.
  *
- * A job is an entry in one of its queue's Redis streams, which separate priorities. The steps are:
+ * A job is an entry in a Redis stream, and a queue has one stream per priority. A settlement names
+ * its job by the token that the worker got with it, such as "stream 5, entry 1700-0, delivery 2".
+ * The token's flags say what else the job's end involves, so that the script need not look:
+ *
+ *     RDS_GROUP          its group's limits must be told, through the queue's event log (journal)
+ *     RDS_JOURNALED      its batch or chain must be told in the same way
+ *     RDS_UNIQUE         it has a unique key to release
+ *     RDS_RESCUED        it has a record of its rescue from a dead worker
+ *     RDS_HAS_METADATA   it may have an error and a history from earlier attempts
+ *
+ * The two entry points, at the end of the file, run these steps:
  *
  * 1. Group the settlements by stream.
  * 2. Compress their errors, if there are any (settle_errors.c).
  * 3. Pipeline one call of settle.lua per queue. Its header lists the arguments.
  * 4. Read from the replies which settlements were rejected, because the worker had lost the job.
- *
- * Start reading at the last section, whose two entry points run these steps.
- *
- * A settlement has the token that the worker got with the job. The token names the stream and the
- * entry. Its flags say what else is stored for the job, so that the script need not look.
  */
 #include "driver/redis/exchange.h"
 
@@ -39,8 +44,8 @@ struct rds_settle_batch {
     size_t stream_count;
     jobq_settlement *compressed; /* the settlements with compressed errors; NULL = no errors */
     int *stream_of;              /* for each settlement, an index into `streams` or NO_STREAM */
-    /* A reply refers to settlements by position. Position p of script s is
-     * exchange->settle[send_order[script_starts[s] + p]]. */
+    /* These map a position in a script's reply back to exchange->settle. Settlements for the queues
+     * mail, sms, mail have the send_order {0, 2, 1}, and the two scripts start at {0, 2} in it. */
     size_t *send_order, *script_starts;
     size_t sent_count, script_count; /* the lengths of those two arrays */
 };
@@ -52,9 +57,6 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-/* Whether the job's end must be written to the queue's journal, the list of events from which
- * workers learn that waiting jobs can start. That is so if the job counts towards a limit
- * (RDS_GROUP), or belongs to a batch or chain (RDS_JOURNALED). */
 static bool needs_journal_entry(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
@@ -133,14 +135,12 @@ static int encode_deletion(jobq__buf *out, const jobq_settlement *settlement, ui
         return RDS_OP_DELETE_COORDINATED;
     }
 
-    /* The job has a unique key to release, or a record of its rescue from a dead worker. */
     if (flags & (RDS_UNIQUE | RDS_RESCUED))
         return RDS_OP_DELETE_WITH_KEY;
 
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
-    /* A job with metadata may have an error and a history from earlier attempts. A generated id
-     * contains a hash of its queue's name (the tag). Any other id may have an entry that maps it to
-     * its queue. */
+    /* A generated id contains a hash of its queue's name (the tag). Any other id may have a stored
+     * mapping to its queue. */
     if (flags & RDS_HAS_METADATA || !jobq__id_has_queue_tag(settlement->id, settlement->queue))
         return RDS_OP_DELETE_WITH_DETAIL;
     return RDS_OP_DELETE_PLAIN;

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out, after each fetch (a jobq_exchange), how many more jobs a worker should ask to have
- * admitted: its "demand".
+ * Decides, after each fetch (a jobq_exchange), whether a worker should have blocked jobs made
+ * ready, and how many.
  *
- * A job to which a concurrency or rate limit applies waits in the state "blocked". The coordinator,
- * which is code that the workers run in turn, "admits" it when the limit allows. The job is then
- * ready, and counts against the limit. Admitting only what workers can take keeps a new customer
- * from waiting behind another customer's backlog.
+ * A job that has a group, such as a customer, or is under a concurrency or rate limit, waits in the
+ * state "blocked". Workers take turns to run a "round" of the coordinator, which "admits" such
+ * jobs: it makes them ready and counts them against their limits. Ordinary jobs need no admission.
  *
- * `queue_flags` (JOBQ_QUEUE_*) is the coordinator's summary of a queue, which each fetch returns.
+ * A round admits only about as many jobs as the worker asks for, its "demand". Otherwise a new
+ * customer would wait behind another's backlog of ready jobs. If a fetch wants 10 jobs:
+ *
+ *     it gets                      demand   because
+ *     3 jobs                       20       nothing is ready now; this covers two more fetches
+ *     10 admitted jobs             0        more may be ready
+ *     4 admitted and 6 ordinary    6        blocked jobs must not starve behind ordinary ones
+ *
+ * The fetch also returns each queue's flags (JOBQ_QUEUE_*), which the last round has stored. They
+ * tell jobq__round_has_work whether another round would achieve anything.
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -21,25 +29,23 @@ static void count_fetched_job(jobq__queue_demand *counts, const jobq_record *rec
     if (record->admission)
         return;
     counts->unadmitted++;
+    /* Producers do not know the limits, so a job that needs an admission may be pushed as ready. */
     if (jobq__job_must_block(record, queue_flags))
         counts->to_block++;
 }
 
-/* Returns the demand of a queue that may still have ready jobs. Blocked jobs must not starve behind
- * a stream of jobs that need no admission: if 10 such jobs were fetched, 10 blocked jobs are
- * admitted. If the whole queue has a limit, every job needs an admission, so none is owed a
- * turn. */
+/* Returns the demand after a full fetch: one for each ordinary job. Under a limit on the whole
+ * queue there are none, because the unadmitted jobs are about to be blocked themselves. */
 static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
 {
     return queue_flags & JOBQ_QUEUE_LIMITED ? 0 : unadmitted;
 }
 
-/* Returns the lowest priority worth admitting, or 0 for any, after a fetch that got all the jobs it
- * wanted. Suppose that the `last` job from this queue has priority 5 and no group. More jobs like
- * it may be ready. An admitted job of priority 4 would only wait behind them, while it occupies a
- * place in its limit.
+/* Returns the lowest priority worth admitting after a full fetch, or 0 for any. If the `last` job
+ * from this queue has priority 5, more like it may be ready. An admitted job of priority 4 would
+ * wait behind them while it counts against its limit.
  *
- * A job of a group, such as one customer, sets no minimum, because groups take turns. */
+ * Groups take turns, so one group's priority sets no minimum for the others. */
 static uint8_t min_priority_to_admit(const jobq_record *last)
 {
     return last && !jobq__group_is_user_defined(last->group) ? last->priority : 0;
@@ -64,7 +70,6 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
         total_fetched += out[i].fetched;
 
         if (total_fetched < exchange->want) {
-            /* This queue has run out of ready jobs. Admit enough for two more fetches. */
             out[i].demand = 2 * exchange->want;
         } else {
             out[i].demand = demand_for_fairness(out[i].unadmitted, exchange->status[i].flags);
@@ -73,17 +78,18 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
     }
 }
 
-/* Whether a run of the coordinator (a round) is worth its store calls. It is if:
+/* A round has work if a timer or event is due, if it can admit jobs, or if it can "revoke" some:
+ * block admitted jobs again because they are below min_priority.
  *
- * - a timer or an unprocessed event is due;
- * - the worker wants jobs, and the limits allow some blocked ones to run (HAS_RUNNABLE); or
- * - admitted jobs may be below min_priority. The round would revoke their admissions, so that they
- *   do not occupy their limits while they cannot start.
+ * HAS_RUNNABLE says that the limits would let some blocked job run, but not at which priority. To
+ * avoid a useless round after every fetch, a round that leaves nothing to do at its min_priority
+ * stores that number in the flags, as the `cutoff`. With a cutoff of 5:
  *
- * A stream of priority 5 jobs should not cause a round after every fetch. A round therefore leaves
- * a cutoff in the flags' upper bits. A cutoff of 5 means that it has admitted all that it could
- * from priority 5 up, and nothing below. A min_priority of 4 may then admit more jobs, one of 6 may
- * revoke some, and one of 5 changes nothing. */
+ *     min_priority   another round
+ *     4              may admit jobs of priority 4
+ *     5              would change nothing
+ *     6              may revoke jobs of priority 5
+ */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {

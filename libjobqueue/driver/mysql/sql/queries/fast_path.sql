@@ -14,9 +14,9 @@
 -- include: fast_path_settle.sql
 -- include: fast_path_reserve.sql
 
--- The fast path commits only if its result is OK. After DECLINED, the caller starts again with the
--- separate statements. After MISMATCH (a job could not be settled) it does the same, but settles
--- the jobs one by one. MISMATCH may therefore overwrite DECLINED.
+-- The statement's result. Unless it is OK, nothing is changed, and the caller starts again with the
+-- separate statements. DECLINED means an unusual case, such as an expired lease. MISMATCH means
+-- that a job could not be settled, and also tells the caller to settle the jobs one by one.
 -- constant: FAST_PATH_OK = 0
 -- constant: FAST_PATH_MISMATCH = 1
 -- constant: FAST_PATH_DECLINED = 2
@@ -37,18 +37,21 @@ v_any_ready        -- whether :queues have a ready job
 -- name: fast_exchange
 -- Returns one result set of reserved jobs per queue, and then FAST_PATH_* with the status.
 --
--- When the database server started, and who is calling. No lease expires until one lease period
--- after that start, so that workers have time to reconnect:
+--   server_start    when the database started; workers get one lease period from then to reconnect
+--   queues          the names of the queues to reserve from, up to max_jobs and max_bytes in total
+--   queue_indexes   their positions in the caller's list, which are returned with their jobs
+--   nonce_base      a random number, from which each new reservation gets its id (nonce)
+--   running         the jobs that the worker has started, or NULL to keep the stored list
+--   queue_list      the queues for which step 5 reports whether limits, schedules or batches need
+--                   work, or NULL
+--   seqs, nonces    the primary key and the nonce of each of the settle_count jobs to settle
+--   ops, results    whether each has completed or only started, and its return value
+--   all_plain       whether all of them have completed and only need to be deleted
+--
 -- params: server_start, worker_id
--- What to reserve: the queues' names, their positions in the caller's list, the limits on jobs and
--- payload bytes, and a random number from which each reservation gets its id (nonce):
 -- params: queues, queue_indexes, max_jobs, max_bytes, nonce_base
--- The jobs that the worker has started, or NULL to keep the stored list:
 -- params: running
--- The queues for which to report whether their limits, schedules or batches need work, or NULL:
 -- params: queue_list
--- What to settle: the jobs' primary keys, their nonces, their number, whether all are plain (see
--- step 3), whether each has completed or only started, and their return values:
 -- params: seqs, nonces, settle_count, all_plain, ops, results
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
@@ -57,8 +60,7 @@ BEGIN NOT ATOMIC
 
     -- 1. Read the status.
     SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
-    -- Also clear two session variables for step 4: @jobqueue_seqs lists the jobs that it chooses,
-    -- and @jobqueue_bytes adds up their sizes.
+    -- Step 4 lists its jobs in session variables, which still have the values of the last call.
     SET v_wanted = :max_jobs,
         {set_no_jobs_chosen};
 
@@ -83,7 +85,7 @@ BEGIN NOT ATOMIC
             END IF;
         END IF;
 
-        -- 3. Settle the finished jobs. A "plain" job has completed, and only needs to be deleted.
+        -- 3. Settle the jobs: with one DELETE if possible, and then any that are left.
         SET v_unsettled = :settle_count;
         IF :all_plain THEN
             {delete_plain_jobs(v_worker)};
@@ -96,10 +98,9 @@ BEGIN NOT ATOMIC
             SET v_result = {FAST_PATH_MISMATCH};
         END IF;
 
-        -- 4. Reserve jobs. The section in [brackets] is repeated for each element of :queues.
-        -- choose_and_send_jobs is a SELECT that locks ready jobs, returns them to the client and
-        -- adds them to the two session variables. The other three fragments read those variables,
-        -- and reserve_chosen_jobs is one UPDATE that assigns the listed jobs to the worker.
+        -- 4. Reserve jobs. The section in [brackets] is repeated for each queue. If 10 jobs are
+        -- wanted and "high" has 3, one SELECT locks those and sends them to the client. The next
+        -- does so for 7 of "low". A single UPDATE then assigns all 10 to the worker.
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
                 {choose_and_send_jobs(:queues, :queue_indexes, v_wanted)};

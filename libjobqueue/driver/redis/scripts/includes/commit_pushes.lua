@@ -1,14 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the jobs that kv_commit.lua pushes, such as the next job of a chain. Each is an `item`
--- (push_item.lua) with one further argument, which says whether it may exceed the capacity of the
--- queue.
+-- Stores the new jobs of a commit (kv_commit.lua), which changes the state of a queue's chains,
+-- batches and schedules and pushes the resulting jobs in one atomic step.
+--
+-- Suppose that a commit pushes A, B and C to a queue whose capacity leaves room for two:
+--
+-- - Normally, store_commit_pushes() stores A and B, and reports C as rejected.
+-- - A commit that needs room for all, such as that of a new batch, asks pushes_fit() first, because
+--   Redis cannot roll back. It then stores nothing.
 
 --- @include "includes/base"
 --- @include "includes/push_item"
 --- @include "includes/streams"
 
--- Returns the items in ARGV[first..last].
+-- Returns the jobs in ARGV[first..last]. Each is an `item` (push_item.lua) with one further
+-- argument, which says whether it may exceed the capacity.
 local function read_commit_pushes(first, last)
     local items = {}
     for arg = first, last, RDS_ITEM_ARGS + 1 do
