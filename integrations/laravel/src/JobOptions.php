@@ -25,10 +25,17 @@ use JobQueue\Laravel\Attributes\Unique;
 /**
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
  * priority, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. Queue adds
- * them to the payload at each dispatch.
+ * them to the payload at each dispatch. For a job with #[Priority(5)] that holds the model of user 42, it adds:
  *
- * A job also inherits the tags of the previous job in its chain, and a reference to it, the origin (see Inheritance).
- * Erasing the jobs of one user, with `jobqueue forget`, then also finds the jobs that follow from them.
+ *     ['tags' => ['App\Models\User:42'], 'jobqueue' => ['priority' => 5]]
+ *
+ * `jobqueue forget` erases one user's jobs, and must also find the jobs that follow from them. In the chain
+ * [ExportUser, SendArchive], the second job therefore inherits from the first:
+ *
+ * 1. Inheritance::from() collects ExportUser's tags, and an "origin" that identifies that job and its arguments.
+ * 2. inheriting() keeps them in a static property while Laravel dispatches SendArchive, because Laravel's code cannot
+ *    pass them along.
+ * 3. The JobOptions of SendArchive reads that property, and adds them to the job's own options.
  *
  * @internal
  */
@@ -46,10 +53,7 @@ final class JobOptions
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
-    /**
-     * @var array<string, mixed> the argument of the inheriting() call in progress, or empty. It is static because
-     *     Laravel's dispatch code, which runs between that call and this constructor, cannot pass it along.
-     */
+    /** @var array<string, mixed> the argument of the inheriting() call in progress, or empty */
     private static array $inheritance = [];
 
     /** The application's object. Laravel wraps anything but a job in a job of its own. */

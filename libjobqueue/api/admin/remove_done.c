@@ -3,9 +3,16 @@
  * Deletes the done jobs that match a filter, for remove.c. A done job normally leaves only a short
  * "summary" in the history. With the option keep_done or track, the job itself is stored too.
  *
- * The stored jobs are deleted first, and their ids are remembered. Their summaries are then deleted
- * by id, because a summary may lack the data that the filter has matched, and must not count as a
- * second job.
+ * Suppose that the jobs A and B match, and that only A is stored:
+ *
+ * 1. jobq__remove_done_jobs deletes and counts A, and adds its id to the set `deleted`.
+ * 2. jobq__remove_summaries scans the history. It recognizes A's summary by that id, because a
+ *    summary may lack the data that the filter has matched, and deletes it without counting A
+ *    again. B's summary is compared with the filter, deleted and counted.
+ *
+ * Each call has a time budget. When that is used up, it returns JOBQ__REMOVAL_OUT_OF_TIME, and a
+ * later call continues from `cursor` or `before_ms`. The set `deleted` does not survive until then,
+ * so the summaries of its jobs are always deleted first, even if that exceeds the budget.
  */
 #include "api/admin/remove_done.h"
 
@@ -42,8 +49,7 @@ static int select_and_count_matches(void *context, const jobq__ended_attempt *su
     return rc;
 }
 
-/* Deletes the summaries for which `selects` returns 1, and empties the set of ids. That set cannot
- * be saved for a later call, so the time budget applies only if it is empty.
+/* Deletes the summaries for which `selects` returns 1, and empties the set of ids.
  *
  * The history is read newest first, from the time *before_ms, or from the newest if that is 0.
  * Afterwards *before_ms is the time at which to continue, or 0 if nothing is left. */

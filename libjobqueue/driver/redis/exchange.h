@@ -4,13 +4,22 @@
  * store call: it settles finished jobs (records their outcomes) and reserves new ones. That second
  * half is the "fetch", which can take several commands and round trips.
  *
- * Ready jobs are in Redis streams, several per queue because of priorities. The script reserve.lua
- * can read all of them in the right order, but passing jobs through Lua is slow. It therefore
- * leaves the stream that is expected to have the jobs to a plain XREADGROUP, the "direct read".
+ * Ready jobs are in Redis streams, which are read by queue and then by priority. The script
+ * reserve.lua can read all of them, but passing jobs through Lua is slow. It therefore leaves the
+ * stream that is expected to have the jobs to a plain XREADGROUP, the "direct read":
  *
- * Both commands are sent in one pipeline, so together they can return too many jobs. If the worker
- * wants 10, and gets 4 from the script and 10 from the direct read, the "surplus" of 4 is made
- * ready again.
+ *     mail, priority 5      reserve.lua
+ *     mail, priority 0      the direct read
+ *     reports, priority 0   a "lower" stream, which is read only if the others have too few jobs
+ *
+ * The exchange "job A is done; give me 10 more" might go like this:
+ *
+ * 1. The *_add_* functions build one pipeline: settle.lua for A, reserve.lua and the direct read.
+ * 2. The *_read_* functions process the replies: 4 jobs from the script, 10 from the direct read.
+ * 3. That is 4 too many. A second round trip makes this "surplus" ready again.
+ *
+ * A worker may hold a queue's jobs only while it has a lease there, an expiry time that it keeps
+ * renewing. reserve.lua can create the lease, but the direct read cannot.
  */
 #ifndef JOBQ_DRIVER_REDIS_EXCHANGE_H
 #define JOBQ_DRIVER_REDIS_EXCHANGE_H
@@ -34,9 +43,8 @@ typedef struct {
     int64_t now_ms;       /* the clock of the first server that replied */
     int64_t due_ms;       /* when maintenance is next due, such as for a delayed job; 0 = unknown */
     bool exhausted;       /* no ready jobs remain */
-    /* The worker's lease, the time for which it may keep its jobs, is stored in each queue. */
-    bool lease_started; /* it was created, or restarted after it had expired */
-    bool joined_queue;  /* it now covers a further queue */
+    bool lease_started;   /* the lease was created, or restarted after it had expired */
+    bool joined_queue;    /* the lease now covers a further queue */
 
     /* -- Valid only for the current round trip. -- */
     /* The part of exchange->queues that is read. That is all of them, except on Redis Cluster,
@@ -77,11 +85,10 @@ bool jobq__redis_add_fetch(const rds_fetch *fetch);
 /* Reads the replies to those commands, and makes any further round trips that are needed. */
 int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly);
 
-/* A stream is "lower" than another if it is in a later queue, or less urgent within the same queue.
- * This tells whether the first `queue_count` queues have one that is lower than the given one. */
+/* Whether the first `queue_count` queues have a stream that is read after the given one. */
 bool jobq__redis_has_lower_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                   size_t queue, int stream);
-/* Returns false if the queues have no streams. */
+/* Finds the stream that is read last. Returns false if the queues have no streams. */
 bool jobq__redis_find_lowest_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                     size_t *queue_out, uint8_t *stream_out);
 

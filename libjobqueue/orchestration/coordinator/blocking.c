@@ -4,13 +4,20 @@
  * starting. Workers fetch such jobs because producers do not know the limits, and push jobs as
  * ready.
  *
- * The job then waits in the state "blocked" until it is "admitted": counted against its limit and
- * made ready again. Blocked jobs are kept in lists called "lanes", such as one per customer;
- * record->group names a job's lane.
+ * Such a job becomes "blocked": it waits in a named list, a "lane", until it is "admitted", which
+ * counts it against its limit and makes it ready again. Suppose that a queue may run 5 jobs at a
+ * time, and that its SendMail jobs are paused. jobq__job_must_block (blocking.h) then decides:
  *
- * A pause or limit may apply only to some jobs of a queue, such as those named SendMail.
- * jobq__mark_held_jobs marks the fetched jobs that must wait for one as "held" (record->hold).
- * That is only a note in memory, which says that the job must be blocked, and in which lane.
+ *     fetched job            must wait for        as shown by    is blocked in
+ *     SendMail               the pause            record->hold   record->hold->lane
+ *     Resize, just pushed    the queue's limit    queue_flags    the default lane
+ *     Resize, admitted       nothing
+ *
+ * The first job is "held": it is stopped by a pause or limit that covers only some jobs of the
+ * queue. Its own lane keeps it out of the way of the others. jobq__mark_held_jobs sets record->hold
+ * after a fetch, in memory only.
+ *
+ * One store call, the "exchange", both fetches jobs and gives them back.
  */
 #include "orchestration/coordinator/blocking.h"
 
@@ -19,9 +26,7 @@
 
 enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
 
-/* Returns the lane to give a job when it is blocked. For a job that already has one, the result is
- * a NULL slice, which keeps that lane. The jobs that wait only for the whole queue's limit share a
- * default lane. */
+/* record->group is the job's lane, if it already has one. A NULL slice keeps that lane. */
 static jobq_slice new_lane_if_blocked(const jobq_record *record)
 {
     if (record->group.p)

@@ -8,9 +8,9 @@
  * makes it ready. For example:
  *
  * 1. An exchange (the store call that acknowledges and fetches jobs) asks for 4 jobs and gets none.
- * 2. Its reply has a status for each queue. This one has "runnable" jobs: blocked ones that their
- *    limits now allow.
- * 3. This module saves that status, and the worker's demand for jobs.
+ * 2. Its reply has a "status" for each queue. That says when the next round is due, and whether the
+ *    queue has "runnable" jobs: blocked ones that their limits now allow. Suppose that it has.
+ * 3. This module saves the status, and the worker's "demand": how many jobs it could use.
  * 4. A round admits some jobs, and the next exchange fetches them.
  *
  * Times are on the monotonic clock, except for those in `status` and last_round_store_ms, which are
@@ -34,31 +34,34 @@ typedef struct {
 
     /* The last round, by which a busy worker limits the time that it spends on rounds. */
     int64_t round_duration_ms, round_ended_mono_ms;
-    /* When the last successful round ran, and how far away the queue's next timer (such as a
-     * schedule's next run) was then. Each is 0 if there was none. If the timer later seems further
-     * away, the store's clock was set back, and a round must correct the timer. */
+
+    /* When the last successful round ran, and how far away the next due time was then (0 = none).
+     * If a schedule was 5 minutes away and is now 65, the store's clock was set back by an hour,
+     * and a round must correct the due time. */
     int64_t last_round_store_ms;
     int64_t timer_distance_ms;
 
     int failures;        /* consecutive failed rounds */
     int64_t retry_at_ms; /* no round runs before this time */
 
-    bool must_block_ready_jobs; /* see "ready jobs that need an admission" below */
+    bool must_block_ready_jobs; /* it probably has ready jobs that should wait for a limit */
 } jobq__coordinated_queue;
 
 typedef struct jobq__coordination {
     jobq__coordinated_queue *queues; /* parallel to scheduler->queues */
     size_t last_found;               /* the index at which the next search by name starts */
 
-    /* An idle worker waits on the store, which wakes it when a round is due. While the worker
-     * delays a due round, each such wait would end at once, so it polls until this time instead. */
+    /* An idle worker normally waits for the store to wake it. While a round is due but has to be
+     * put off, the store would wake it constantly, so it polls until this time instead. */
     int64_t poll_until_ms;
-    /* The time of the last fetch. A fetch that the first queue fills does not report on the others.
-     * If it has left a status overdue, the next exchange only reads the statuses, and sets this to
-     * 0. */
+
+    /* While the queue "high" fills every fetch, none reports on "low". If the status of "low" was
+     * already too old at the last fetch, the next exchange only reads statuses, and sets this
+     * to 0. */
     int64_t last_fetch_ms;
-    /* A job with a raised priority has made room under its limit. The next such job should run
-     * before the prefetched ones, so the round that admits it must not be put off. */
+
+    /* The next round must not be put off. For example, urgent exports run one at a time, and one
+     * has just ended. The next should be admitted before the prefetched jobs start. */
     bool expects_urgent_job;
 
     /* The results of the current exchange. The arrays are parallel to exchange->queues. */
@@ -82,9 +85,9 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
 
 /* ---- after an exchange ----------------------------------------------------------------------- */
 
-/* Schedules a round if the write for a job (its settlement) makes room under a limit or advances a
- * batch, for example. Call it for each settlement that the store has answered, before the next
- * function. */
+/* A settlement is the exchange's write for one job, such as "done". This schedules a round if that
+ * makes room under a limit or advances a batch, for example. Call it for each settlement that the
+ * store has answered, before jobq__coordination_record_exchange. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement);

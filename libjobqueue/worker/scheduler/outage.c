@@ -6,12 +6,18 @@
  *   is logged, counted and emitted as the event store.error, and delays further calls by a backoff.
  * - The application cannot start jobs, for example because its own database is down.
  *
- * The state of an outage is kept in two places:
+ * A worker keeps its jobs by renewing a lease in the store. If the lease expires, other workers
+ * "rescue" (requeue) those jobs. But while the store is down, healthy workers cannot renew either,
+ * so an outage also suspends rescues (core/rescue.h). With a lease of 30 seconds:
  *
- * - scheduler->input is what policy.c reads to decide when the worker retries or stops. Its
- *   outage.failures counts the failed calls in a row: 0 means that the store is up, and 1 that an
- *   outage has just begun. The worker stops when the count reaches limits.max_reserve_failures.
- * - scheduler->outage has what policy.c does not need, such as the last error.
+ *      0 s  A call fails. `failures`, the number of failed calls in a row, becomes 1.
+ *     40 s  The last of several retries fails. By now every worker's lease has expired.
+ *     42 s  A call succeeds. `failures` returns to 0, and store.recovered is emitted.
+ *     70 s  Healthy workers have had a lease period to renew, so this one may rescue jobs again.
+ *
+ * policy.c decides from scheduler->input when the worker retries or stops. It stops the worker when
+ * outage.failures there reaches limits.max_reserve_failures. The rest of the state, such as the
+ * last error, is in scheduler->outage.
  */
 #include "worker/scheduler/outage.h"
 
@@ -70,9 +76,9 @@ static void emit_store_error(jobq__scheduler *scheduler)
                           JOBQ_ARRAY_LENGTH(data));
 }
 
-/* Logs the error, but the same message only once a minute. There are two exceptions: an outage that
- * outlasts one retry is logged at least once, and so is the error that stops a misconfigured
- * worker. */
+/* Logs the error, unless the same message was logged within the last minute. Even then, it is
+ * logged if a retry has failed and this outage has no log line yet, or if the worker is about to
+ * stop as misconfigured. */
 static void log_failure(jobq__scheduler *scheduler)
 {
     const char *message = jobq_error_message(jobq_error_last());
@@ -105,8 +111,7 @@ static void report_recovery(jobq__scheduler *scheduler)
 /* ---- recording the results of store calls ---------------------------------------------------- */
 
 /* Returns the backoff, less the time that the failed call took (call_ms). The backoff is capped at
- * a third of the lease, so that a worker with a short lease can renew it after an outage before
- * other workers take over its jobs (core/rescue.h). */
+ * a third of the lease, so that this worker renews it before the others resume their rescues. */
 static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 {
     int64_t delay_ms = jobq__outage_backoff_ms(input->outage.failures, jobq__rng_unit());
@@ -116,9 +121,6 @@ static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
     return jobq__max(delay_ms - call_ms, MIN_RETRY_MS);
 }
 
-/* To "rescue" is to requeue the jobs of a worker whose lease has expired (core/rescue.h). In an
- * outage, healthy workers cannot renew their leases either, so this worker rescues nothing for a
- * lease period. */
 static void suspend_rescues(jobq__scheduler *scheduler)
 {
     jobq__rescue_record_failure(&scheduler->worker->queue->rescue, scheduler->input.lease_ms);
@@ -157,9 +159,8 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
 
 /* Notes that the store has answered, with `store_ms` as its time. This does not end an outage.
  *
- * Another worker's lease may have expired only because the store was down. Before this worker
- * rescues its jobs, it must therefore have seen the store up for some time without a gap
- * (core/rescue.h). A gap is more than max_gap_ms between two successful calls:
+ * An outage can also pass unnoticed between two successful calls. If they are more than max_gap_ms
+ * apart, rescues therefore wait until the store has been seen up for a while:
  * - Half a lease is enough for a healthy worker, which renews after each third of its lease.
  * - The upper bound is for very long leases. With a lease of an hour, this worker could otherwise
  *   overlook an outage of a minute, in which the shorter leases of other workers expired. */

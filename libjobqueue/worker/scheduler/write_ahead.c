@@ -6,18 +6,23 @@
  * crashed, and its other jobs are requeued without using a try. A job with tries=1 must therefore
  * be listed before it starts, or it could run twice.
  *
- * A jobq__inflight is a job that this worker has fetched. Its delivery->write_ahead says which
- * writes it needs (JOBQ__WRITE_AHEAD_*):
+ * That is one of three writes that a job may need before it starts (JOBQ__WRITE_AHEAD_*):
  * - START adds the job to the running list.
  * - KEY releases the unique key of a job that is unique only until it starts.
  * - RATE reports the start to the job's rate limit.
  *
- * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs:
- * 1. When a child process has room for the job, assign.c calls jobq__write_ahead_request.
- * 2. jobq__write_ahead_attach adds START to the next exchange, and jobq__write_ahead_add_writes
- *    adds KEY and RATE.
- * 3. After the exchange, jobq__write_ahead_complete marks the job as listed. KEY and RATE are
- *    confirmed in its `writes_done`. The job can now start.
+ * A fetched job is a jobq__inflight. It moves through three lists: `prefetched` while it waits,
+ * `assigned` once a child process has it, and `ended` until its outcome is stored.
+ *
+ * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs.
+ * Suppose that job A is running and listed, and that the prefetched job B needs START and KEY:
+ *
+ *                                    START                    KEY (or RATE)
+ *     1. assign.c finds room for B   has_room_in_child        writes_wanted
+ *     2. the next exchange sends     the whole list: A, B     a "settlement", an update of B alone
+ *     3. the store confirms          is_in_running_list       writes_done
+ *
+ * Steps 1 and 3 set these fields of B. After step 3, B can be assigned.
  */
 #include "worker/scheduler/write_ahead.h"
 
@@ -215,6 +220,8 @@ size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n)
     return n;
 }
 
+/* Step 3 for KEY and RATE. JOBQ_ELEASE means that this worker no longer has the job. After any
+ * other error, it gives the job back to the queue. */
 void jobq__write_ahead_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                     const jobq_settlement *write)
 {

@@ -4,11 +4,32 @@
 -- as "done" or "retry in 5 seconds", is called a settlement.
 --
 -- A queue has one Redis stream for each priority. A reserved job is a stream entry that is pending
--- for the worker in the consumer group GROUP. The script has three steps:
+-- for the worker in the consumer group GROUP. An entry cannot be changed, so other keys of the
+-- queue hold the rest of a job's state:
 --
---   1. Reject the settlements of jobs that the worker no longer holds, and classify the others.
---   2. Delete the stream entries. An ordinary completed job needs nothing more.
---   3. Apply the complex settlements, such as a retry, which stores the job again.
+--   :ids       the job's location, which is "priority:entry id"
+--   :detail    its error, history and result
+--   :delivery  its cancel request, progress and start flag, while it is reserved
+--   :rescued   its counters, if it was recovered from a worker whose lease expired
+--   :attached  an index of the jobs that have attachments: saved step results and signals
+--
+-- Each settlement has an operation (RDS_OP_* in ../constants.h):
+--
+--   operation                            the job                                    its entry
+--   DELETE_PLAIN, DELETE_WITH_DETAIL     is done                                    is deleted
+--   DELETE_WITH_KEY, DELETE_COORDINATED  is done; has a unique key, limit or batch  is deleted
+--   RETAIN, RETAIN_TOMBSTONE             is done; is kept with or without its body  is deleted
+--   MARK_DEAD                            has failed for good                        is deleted
+--   RETRY, AWAIT, BLOCK                  waits for a time, a signal or a limit      is deleted
+--   REQUEUE, REQUEUE_RESCUED             is ready again, at its old position        stays
+--   PROGRESS, STARTED, RELEASE_KEY       is still reserved                          stays
+--
+-- The first row is the "ordinary" case, and all others are "complex". Suppose that a worker sends
+-- DELETE_PLAIN for the jobs A and B and RETRY for C, but B has meanwhile gone to another worker:
+--
+--   Step 1 rejects B's settlement, and classifies the others.
+--   Step 2 deletes the entries of A and C. A is ordinary, so this step also deletes the rest of it.
+--   Step 3 applies the complex settlements: it stores C again, as a delayed job.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
@@ -30,17 +51,6 @@
 --   - the current time
 --   - when a delayed job next becomes due or a finished one expires (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
---
--- The operation (RDS_OP_* in ../constants.h) of an ordinary completed job is DELETE_PLAIN, or
--- DELETE_WITH_DETAIL if the job may have fields in :detail. All others are "complex", and are
--- listed in includes/settle_complex.lua.
---
--- A stream entry cannot be changed, so other keys of the queue hold the rest of a job's state:
---   :ids       the job's location, which is "priority:entry id"
---   :detail    its error, history and result
---   :delivery  its cancel request, progress and start flag, while it is reserved
---   :rescued   its counters, if it was recovered from a worker whose lease expired
---   :attached  an index of the jobs that have attachments: saved step results and signals
 --
 -- Together with the definitions that it includes, this script is close to Lua's limit of 200
 -- top-level local variables.
@@ -158,9 +168,9 @@ for _ = 1, stream_count do
             delivery_counts[entry_id] = nil
             entry_ids[#entry_ids + 1] = entry_id
 
-            -- Have step 2 look for attachments, unless they are kept (RETAIN). An empty :attached
-            -- is trusted only for DELETE_PLAIN. Other jobs may have a custom id such as "order-7",
-            -- and if that index was lost, the next "order-7" would inherit the saved steps.
+            -- Have step 2 look for attachments, unless they are kept (RETAIN). It looks even if
+            -- :attached is empty, in case that index was lost: a new job with the same id would
+            -- inherit the saved steps. DELETE_PLAIN is exempt, because its ids are generated.
             if op ~= RDS_OP_RETAIN and (any_has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
                 attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
             end

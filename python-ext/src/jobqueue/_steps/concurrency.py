@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: MIT
 """Lets the concurrent steps of an async handler finish before an exception ends the handler.
 
+A step is a part of a handler whose outcome is stored, so that later runs do not repeat it (see
+jobqueue/steps.py). Suppose that each of these coroutines runs one, with job.astep():
+
     await asyncio.gather(book_flight(job), book_hotel(job))
 
-Suppose that both coroutines call job.astep() (see jobqueue/steps.py), and the flight's step raises.
-gather() would end the handler before the hotel's step had stored its result, so the next run would
-book the hotel again. The exception therefore waits until no step is running.
+The flight's step raises: Suspended if a later run will retry it, or StepFailed if it has given up.
+gather() would now end the handler, so the exception first waits for two things:
 
-Each of the handler's asyncio tasks is called a branch, and _branches.py tracks them.
+1. The hotel's step must store its result, or the next run would book the hotel again. Run.of(job),
+   the state of this run, has a future in `running` for each such unfinished step.
+2. If the job has failed for good, the handler may be running only to "undo" the hotel's booking.
+   book_hotel() must then get time to reach its step. That wait is left to _branches.py, which
+   tracks the handler's asyncio tasks, its "branches".
 """
 from __future__ import annotations
 
@@ -48,14 +54,11 @@ def counted_as_running(job: Job) -> Iterator[None]:
 
 
 async def wait_before_raising(job: Job, error: BaseException) -> None:
-    """Waits until a step's exception may be raised.
-
-    A failed job is "undone" by running its handler again up to a step that must be reversed, such
-    as the hotel's booking. In such a run, delay_in_step() gives other branches time to get there.
-    """
+    """Waits until a step's exception may be raised (1 and 2 at the top of this file)."""
     run = Run.of(job)
     with suppress(RuntimeError):  # the job has ended
-        # This also waits for the calls that concurrent tasks have already queued in the thread.
+        # One thread makes the run's calls to the C library, in order. This therefore also waits for
+        # the calls that other branches have already queued.
         run.branches.is_undoing = await run.in_thread(job.is_undoing)
     await let_running_steps_finish(job)
     await run.branches.delay_in_step(job, error)

@@ -17,8 +17,9 @@
 -- job.state of a job that is neither done nor dead.
 -- constant: LIVE = 0
 
--- A job that waits for another job's unique key has that job's seq (primary key) in the column
--- job.predecessor. This value there instead marks a job that gave up its own key before finishing.
+-- A special value of job.predecessor: the job has released its unique key before finishing.
+-- Normally, if job 8 waits for the unique key of job 7, its predecessor is 7, and it is called the
+-- "successor". These numbers are the jobs' primary keys, job.seq.
 -- constant: KEY_RELEASED = 0
 
 -- Tells push_one() to try again after a concurrent change. Clients never see this result.
@@ -46,8 +47,9 @@ SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
 
 -- fragment: unreserved_state
--- The state that is reported for the job j at the time now_ms, unless it is reserved. job.state
--- does not distinguish the states of a live job, so they are derived.
+-- The state that is reported for the job j at the time now_ms, unless it is reserved. job.state is
+-- LIVE for every waiting job. What it waits for is shown by a second row, its "entry" in the table
+-- `ready`, `delayed` or `blocked`.
 CASE
     -- It is DONE or DEAD.
     WHEN j.state <> {LIVE} THEN j.state
@@ -69,9 +71,15 @@ CASE
 END
 
 -- fragment: may_be_retrying
--- Preselects the jobs for is_retrying, and is the condition of the index jobqueue_job_retrying.
--- `suspensions` counts the runs that ended in order to continue later. `awaited` is set while a job
--- waits for a signal, which is not a retry.
+-- "Retrying" is not a stored state, so it is derived from what the job's runs have left behind:
+--
+--   the handler                          which left                       retrying?
+--   failed or crashed                    failures or crashes > 0          yes
+--   will retry one of its steps          suspensions > 0, and an error    yes, until it is due
+--   sleeps, or waits for a signal        a value in `awaited`             no
+--
+-- This fragment is the condition of the partial index jobqueue_job_retrying. is_retrying adds the
+-- tests that need other tables or the time.
 (failures > 0 OR crashes > 0 OR suspensions > 0)
     AND state = {LIVE}
     AND awaited IS NULL
@@ -84,8 +92,8 @@ END
         SELECT reservation.seq
         FROM @.queue_reservations(queue_name) reservation
         WHERE reservation.lease_expires_at > now_ms)
-    -- The job was only suspended: either it sleeps, or it will repeat a failed step of its handler.
-    -- A stored error shows the latter, unless the handler has released (requeued) the job before.
+    -- A step has failed. A job that its handler has ever released is left out, because the release
+    -- may be what delays it.
     ELSE coalesce(j.releases, 0) = 0
         AND j.available_at > now_ms
         AND (SELECT detail.error IS NOT NULL FROM @.job_detail detail WHERE detail.seq = j.seq)
