@@ -1,8 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * An erasure (erase.c) deletes one person's jobs, such as those with user_id=42. This module tells
- * the operator what had to stay, and what to do about it. jobq__action_skip adds a message to the
- * result of the command, and counts one item as skipped.
+ * An erasure (`jobqueue forget`, erase.c) deletes one person's jobs. This file tells the operator
+ * what had to stay, and what to do about it.
+ *
+ * The erasure has sorted the remaining jobs into sets. When user 42 is erased, for example:
+ *
+ *     HAS_UNDOS         Charge(42) may still have to run its "undo", a refund.
+ *     NEEDED_BY_UNDOS   The job is a parent or child of that Charge.
+ *     NEEDS_ERASER      Only the "eraser", code in the Laravel or Celery adapter, can examine the
+ *                       job's payload. It is unavailable, or has failed with `eraser_problem`.
+ *     EMBEDS_OTHERS     The payload of Mail(42) contains the next job of its chain, Mail(43).
+ *     EMBEDS_MATCH      The reverse: Mail(43) contains Mail(42).
+ *     SHARES_CHORD      Sum(42) is in a Celery chord that Sum(43) still needs.
+ *     undecided         Report(users=[42, 43]) has pushed Render(file=7), which may be for either.
+ *
+ * jobq__action_skip adds a message to the command's result, and counts one item as skipped.
  */
 #include "api/admin/erase_report.h"
 
@@ -30,8 +42,7 @@ static void report_skipped(jobq__action_run *run, jobq__id_set *jobs, const char
     jobq__buf_free(&ids);
 }
 
-/* Tells the operator which jobs remain and why. The first two sets come from erase_undos.c, which
- * keeps jobs that may still have to run a compensation ("undo"), such as a refund. */
+/* The order matters: "until then" in the second message refers to the first. */
 void jobq__erasure_report_kept(jobq__erasure *erasure)
 {
     report_skipped(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);

@@ -3,16 +3,19 @@
  * Cancels or deletes jobs that a scan has found, many per store call. jobq__removal_batch_add
  * collects the jobs, and flush_batch sends them when the batch is full or the scan ends.
  *
- * A deletion needs only the job's id. A cancellation (cancel_job) has more to do if the job's
- * handler has run durable steps, which are stored with the job as its "attachments":
+ * A deletion needs only the job's id. A cancellation depends on how far the job has got. A handler
+ * can store its completed steps with its job, as "attachments". For a job Order:
  *
- * - A step may have started child jobs, which are cancelled too.
- * - A step may have an "undo" that compensates it, such as a refund. The job then bypasses the
- *   batch, and a worker is asked to run the undos.
+ *     Order has                           cancel_job
+ *     no attachments                      adds it to the batch
+ *     a step that started child jobs      cancels the children first
+ *     a step with an "undo" (a refund)    bypasses the batch, and asks a worker to run the undo
  *
- * A reserved job, which a worker has fetched, is cancelled by storing a "cancel request" for that
- * worker. A job that cannot be changed right now, for example because a transaction has locked it,
- * is counted as `held`. The caller (remove.c) then scans again.
+ * If a worker has fetched ("reserved") Order, the store saves a "cancel request" for that worker.
+ *
+ * Workers keep running while the batch fills, so Order may be reserved, locked or have new
+ * attachments by the time it is sent. A job that the store skips for such a reason is counted as
+ * `held`, and the caller (remove.c) scans again.
  */
 #include "api/admin/removal_batch.h"
 
@@ -77,6 +80,7 @@ static int64_t cancel_batch(jobq__removal_batch *batch)
         const bool is_locked_or_changed = result == JOBQ_ENOTFOUND;
         const bool is_reserved = result == JOBQ_EEXISTS;
 
+        /* If the filter selects only waiting jobs, a reserved one was given no cancel request. */
         if (is_locked_or_changed || (is_reserved && !selects_reserved(batch->run)))
             batch->counts->held++;
         else if (!batch->was_requested[i]) /* a repeated request does not count again */
@@ -203,13 +207,9 @@ static int cancel_by_undoing(jobq__removal_batch *batch, const jobq_record *job,
     return jobq__action_add_affected(batch->run, 1);
 }
 
-/* Suppose that the scan sees a job without steps, which then runs a step with an undo before the
- * batch is sent. Cancelling it would not run that undo. As a guard, jobq__cancel_prepare sets
- * `skip_with_attachments` for each job without steps. If such a job has gained any, the store
- * leaves it to the next scan.
- *
- * That flag must be the same throughout a store call, so a batch cannot mix jobs with and without
- * attachments. */
+/* If Order charges a card after the scan has seen it, the batch would cancel it without the refund.
+ * As a guard, a job that had no attachments is sent with `skip_with_attachments`. That flag must be
+ * the same throughout a store call, so a batch cannot mix jobs with and without attachments. */
 static bool can_join_batch(const jobq__removal_batch *batch, const jobq_record *job)
 {
     const bool needs_guard = !job->has_attachments;
@@ -222,8 +222,8 @@ static bool can_join_batch(const jobq__removal_batch *batch, const jobq_record *
 static int cancel_job(jobq__removal_batch *batch, const jobq_record *job)
 {
     const bool is_in_flow = job->journaled;
-    /* The store's guard (see can_join_batch) does not cover a job that already has steps. Unless it
-     * is delayed, it could run and gain an undo while the batch fills. */
+    /* The guard above cannot protect a job that already has attachments. Unless it is delayed, it
+     * could run and gain an undo while the batch fills. */
     const bool must_flush_now = job->has_attachments && job->state != JOBQ_DELAYED;
     bool has_children, needs_batch;
     int rc = can_join_batch(batch, job) ? 0 : flush_batch(batch);
@@ -268,8 +268,8 @@ int jobq__removal_batch_scan(jobq__removal_batch *batch, unsigned states,
     int rc;
 
     selection.states = states;
-    /* Whole jobs are needed only to cancel them, to apply a custom test, or to find the flow of a
-     * "late member", a job that an older flow has enqueued after the action began. */
+    /* With includes_late_members, a job counts as pushed when its flow was. Finding that flow needs
+     * the whole job, as do a custom test and a cancellation. */
     selection.needs_only_ids =
         !(selection.includes_late_members || selection.custom_test || will_cancel);
     /* A dry run also counts the history of done jobs, which remove_done.c would delete. */

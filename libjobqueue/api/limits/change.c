@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores or removes one "rule" of a queue: a limit, or a pause of some jobs. Its "subject" says
- * which jobs it covers, such as a job name or a group (a label like "tenant-7"). An `item` is a
- * rule together with its subject. add_writes has the steps:
+ * Stores or removes one "rule" of a queue: a limit, or a pause of some jobs. An `item` is a rule
+ * with a kind and a subject, which say what jobs it covers. A group is a label given at the push.
  *
- * 1. Replace the stored rule. The limit of a single group has a key of its own. All other rules of
- *    a queue are in one sorted record, the "shared rules".
+ *     kind       subject      rule             stored in
+ *     BY_GROUP   "tenant-7"   concurrency 2    a key of its own, as there may be very many
+ *     BY_GROUP   "tenant-7"   paused           shared rules: the sorted array `items`
+ *     BY_NAME    "Export"     10 per minute    shared rules: the sorted array `items`
+ *     BY_GROUP   none         concurrency 50   shared rules: `queue`, the whole queue's limit
+ *
+ * The "shared rules" are one record per queue. add_writes makes a change in three steps:
+ *
+ * 1. Replace the stored rule.
  * 2. For a new limit, revoke "admissions": jobs that the old limits have let through, but that have
  *    not started, must wait again.
  * 3. Notify the workers.
@@ -33,7 +39,6 @@ static bool is_removal(const jobq__rule_change *change)
     return jobq__rule_is_empty(&change->item.rule);
 }
 
-/* The limit of the whole queue has no kind of its own. It is a group limit without a group. */
 static bool is_queue_limit(const jobq__rule_change *change)
 {
     return change->item.kind == JOBQ__BY_GROUP && !change->item.subject.p;
@@ -86,9 +91,10 @@ static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, job
     return rule;
 }
 
+/* A "throttle" is a pause that a handler requests. Those must leave room for an operator's. */
 static int max_rules(const jobq__rule_change *change)
 {
-    if (change->is_throttle) /* handlers must leave room for an operator's pauses */
+    if (change->is_throttle)
         return JOBQ__MAX_PAUSES / 2;
     return change->is_pause ? JOBQ__MAX_PAUSES : JOBQ__MAX_SHARED_LIMITS;
 }
@@ -221,8 +227,8 @@ static void add_writes(jobq__txn *txn, change_progress *progress, bool revokes_a
         return;
     if (revokes_admissions)
         revoke_admissions(txn, progress);
-    /* Make workers apply the change to the waiting jobs. If the old rule was unreadable, they have
-     * also set work aside, which may succeed now. */
+    /* Make workers apply the change to the waiting jobs. They also retry the events that they have
+     * failed to process ("set aside"), in case an unreadable old rule was the cause. */
     jobq__limits_announce_change(txn, groups);
     jobq__aside_retry_now(txn);
 }

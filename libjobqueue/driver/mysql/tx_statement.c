@@ -1,12 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the statements that push or complete a job in the application's own transaction. They call
- * stored routines, qualified with the database name so that the application's connection may have
- * another default database.
+ * Builds statements that push or complete a job in the application's own transaction. They are not
+ * run here, but on the application's connection, such as a PDO. Each calls a stored routine, which
+ * is a function or a procedure. For a store in the database `shop`:
  *
- * A push is a SELECT of a function where possible, because a CALL that returns a row has a second
- * result, which blocks a PDO connection until closeCursor(). CALL is the fallback, because creating
- * a function requires the SUPER privilege when binary logging is on.
+ *     push             SELECT ... `shop`.jobqueue_push(...)   a function
+ *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
+ *     complete         CALL `shop`.jobqueue_done(...)         a procedure
+ *
+ * The function is preferred, because a CALL that returns a row has a second result, which blocks a
+ * PDO connection until closeCursor(). But with binary logging, creating a function requires the
+ * SUPER privilege, so it may be missing.
+ *
+ * The application might pass a connection to the wrong database. Queue::using() therefore gets an
+ * id for the right one from identify(), and passes it back in params->database. A push stores
+ * nothing if the connection's database has another id.
  */
 #include <jobqueue/sys/array.h>
 
@@ -68,9 +76,10 @@ static int build_statement(const mysql_store *store, jobq_tx_params *params, con
     return rc;
 }
 
-/* The values are the parameters of sql/routines/store_job.sql, and then the id of the database that
- * the connection must lead to. A deferred push stores a message in place of the job, from which a
- * worker pushes the job after the commit. */
+/* The values are the parameters of sql/routines/store_job.sql, and then the database's id.
+ *
+ * Checking a unique key would lock rows until the application commits. Such a push is `deferred`:
+ * the statement stores only the encoded request, which a worker carries out after the commit. */
 static int build_push(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
@@ -119,7 +128,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
  * - params->push: a job to push;
  * - params->done: a job to complete;
  * - params->sql: a query from jobq__mysql_tx_dialect, which only lacks the database name.
- * With an earlier result of identify() in params->database, no connection is made. */
+ * If params->database is set, identify() has checked the routines, so no connection is needed. */
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;

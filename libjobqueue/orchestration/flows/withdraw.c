@@ -2,16 +2,18 @@
  *
  * Cancels child jobs for which no one waits any more. This is called "withdrawing" their batch.
  *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue (`home`), and `txn` is a transaction on that
- * queue.
+ * Suppose that the job Album, the "parent", starts a batch of three Resize jobs and waits for them.
+ * In identifiers, both `call` and `flow` mean that batch. Two records connect them:
  *
- * Code that cancels or deletes a parent withdraws its batches at once. A parent can also end in
- * other ways, so a timer checks periodically whether it still waits.
+ *     the summary   the batch's state, stored in Album's queue, the batch's `home`
+ *     the marker    "waits for batch B, generation 0", stored with Album as an "attachment"
  *
- * A retried parent resumes its batch and increments the batch's `generation`. A withdrawal names
- * its generation, so that one which arrives after the retry is ignored.
+ * The batch is withdrawn in one of two ways:
+ *
+ * 1. Code that cancels or deletes Album reads its markers, and sends a WITHDRAW event for each.
+ *    If a retry of Album reopens B before the event arrives, B has generation 1, and ignores it.
+ * 2. Album can also end in other ways, so a timer checks periodically whether it is alive and still
+ *    has the marker. The check runs in an `updater`, a transaction on the home queue's flows.
  */
 #include "orchestration/flows/withdraw.h"
 
@@ -20,8 +22,8 @@
 
 enum { MAX_WATCH_MS = 3600 * 1000 };
 
-/* Requests the withdrawal of a batch, by sending an event to its home queue. `hard` also interrupts
- * running children. `index` and `count` are general fields, whose meaning depends on the type. */
+/* `hard` also interrupts running children. All types of event share one struct, so the two
+ * arguments travel in its general fields `index` and `count`. */
 int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
                         bool hard)
 {
@@ -34,10 +36,8 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
     return jobq__flow_send(store, &event);
 }
 
-/* Withdraws every batch for which a cancelled job waits, and returns whether there was one. The job
- * has a "marker" for each among its attachments, the key-value pairs that are stored with it.
- *
- * Errors are ignored, because jobq__parent_watch withdraws the batches later anyway. */
+/* Withdraws every batch for which a cancelled job waits, and returns whether there was one. Errors
+ * are ignored, because the periodic check withdraws the batches later anyway. */
 bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
                               bool hard)
 {
@@ -65,7 +65,7 @@ bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job
 /* Sets a timer that runs jobq__parent_watch for the batch `id` in `ms` milliseconds. */
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
-    /* Saving a task needs only the transaction and the flow's id, so the flow is not loaded. */
+    /* The timer is a deferred task. Storing one uses only these fields, so nothing is loaded. */
     jobq__flow_updater updater = {.txn = txn};
     jobq__loaded_flow flow = {.id = id};
     const jobq__task task = {.type = JOBQ__TASK_WATCH, .flow = &flow};
@@ -99,13 +99,13 @@ bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0) {
         jobq__flow_withdraw(updater, flow);
     } else if (jobq__flow_is_stopped(&flow->summary)) {
-        /* Repeat a cancellation of the batch, in case someone has retried a child since. */
+        /* The parent waits for a cancelled batch. Cancel any child that was retried since. */
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
     }
     jobq__error_clear();
 
     poll_child_queues(updater, flow->summary.queues);
-    /* The interval is the age of the flow, within bounds, so that long waits cost little. */
+    /* The interval is the age of the batch, within bounds, so that long waits cost little. */
     jobq__parent_watch_after(txn, flow->id,
                              jobq__min(jobq__max(age_ms, JOBQ__MIN_WATCH_MS), MAX_WATCH_MS));
     return true;

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Repairs the indexes by which workers find the next group of jobs (such as a customer's) to
- * serve under a queue's limits. They can be wrong after the store has lost or damaged a record.
+ * Repairs the indexes by which workers find the next group of jobs to serve under a queue's limits.
+ * They can be wrong after the store has lost or damaged a record.
  *
- * Groups take turns, and two kinds of stored index list them in that order:
+ * Suppose that jobs are grouped by customer, and that Export jobs have a limit. Alice's exports
+ * then wait in a line of their own, a "lane", and her other jobs in her `base` lane. Her group's
+ * record says which index keys she should have. Keys are sorted by "turn", a place in line:
  *
- * - The "runnable" index has the groups that could start a job.
- * - A "wait list" has the groups whose jobs wait for the same limit on a job name, tag or
- *   argument (a "selector"), such as "one Export at a time". Such jobs wait in a separate line
- *   of their group, a "lane" (lanes.h).
+ *     in Alice's record       index key               the index lists
+ *     runnable_turn = 70      RUNNABLE, 70, alice     the groups that could start a job
+ *     the Export lane's key   Export, 65, her lane    the lanes that wait for Export: a "wait list"
  *
- * A group's own record says which index keys it should have. Each "round", a transaction (`txn`)
- * that starts waiting jobs, checks the keys that it has read against those records, and deletes
- * the invalid ones. Other keys may then be missing, so the following rounds scan all groups and
- * write them again.
+ * A worker's "round" is a transaction that reads the first keys of the indexes, loads those groups,
+ * lets their jobs start, and saves the groups with new keys. It calls this file after loading:
+ *
+ * 1. A key that disagrees with the record, such as (RUNNABLE, 50, alice), is deleted. Saving Alice
+ *    would replace only her key 70, so key 50 would stay at the front forever.
+ * 2. Keys may then be missing too, so the following rounds load all groups. If key 70 is gone,
+ *    Alice's runnable_turn is cleared, and saving her writes a new key.
  */
 #include "orchestration/limits/index_repair.h"
 
@@ -34,6 +38,7 @@ static bool is_valid_runnable_key(jobq__txn *txn, const jobq__group_state *group
            jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name));
 }
 
+/* `lane` is a lane's name: that of its group, and a suffix that identifies it within the group. */
 static bool is_valid_wait_list_key(jobq__txn *txn, jobq__group_state *group, jobq_slice lane,
                                    jobq_slice key)
 {
@@ -56,8 +61,8 @@ static bool was_read(const jobq_kv_range *page)
     return page->limit > 0;
 }
 
-/* Repairs the part of the runnable index that was read, and the queue's count of its keys. Saving a
- * group never moves an invalid key, so that key would stay at the front of the index forever. */
+/* Step 1 for `next_groups`, the RUNNABLE keys that were read. The queue keeps a count of those
+ * keys, so a wrong count also reveals damage. */
 static void repair_runnable_index(jobq__txn *txn, jobq__queue_state *queue,
                                   const jobq__loaded_groups *groups,
                                   const jobq_kv_range *next_groups)
@@ -83,7 +88,7 @@ static void repair_runnable_index(jobq__txn *txn, jobq__queue_state *queue,
         start_index_rebuild(txn, queue);
 }
 
-/* Repairs the part of a wait list that was read. */
+/* Step 1 for the keys that were read from a wait list. */
 static void repair_wait_list(jobq__txn *txn, jobq__queue_state *queue,
                              const jobq__loaded_groups *groups, jobq__wait_list *list)
 {
@@ -97,8 +102,8 @@ static void repair_wait_list(jobq__txn *txn, jobq__queue_state *queue,
         delete_invalid_key(txn, group, key);
         start_index_rebuild(txn, queue);
     }
-    /* If the whole list was read, assume that it is empty. Saving a group that stays in the list
-     * sets has_keys again. */
+    /* The queue forgets a list without keys. Only unread keys count here, because saving a loaded
+     * group sets has_keys again if its lane still waits. */
     if (was_read(&list->page))
         list->has_keys = list->page.more;
 }
@@ -111,8 +116,7 @@ static void prefetch_index_keys(jobq__txn *txn, const jobq__group_state *group)
             jobq__txn_prefetch(txn, lane->key);
 }
 
-/* A group's record says which index keys it has. This clears the references to keys that do not
- * exist, so that saving the group writes those keys again. */
+/* Step 2: clears the groups' references to keys that do not exist. */
 static void forget_missing_keys(jobq__txn *txn, const jobq__loaded_groups *groups)
 {
     for (size_t i = 0; i < groups->count; i++)

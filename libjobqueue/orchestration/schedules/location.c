@@ -2,9 +2,15 @@
  *
  * Accesses a schedule (a recurring job) by its name.
  *
- * A schedule is stored in the key-value map of its job's queue, but callers know only its name. An
- * index therefore has a "location" for each name, such as "daily-report is in the queue mail". Only
- * queues have maps, so the index uses that of an internal queue, JOBQ__INDEX_QUEUE.
+ * A schedule is stored in the key-value map of its job's queue, but callers know only its name. The
+ * map of an internal queue, JOBQ__INDEX_QUEUE, therefore serves as an index. Its entry for a name
+ * is that schedule's "location". A move or removal takes several commits (move.c), so the location
+ * also has what another process would need to finish it:
+ *
+ *     "daily-report" is    queue   old_queue   definition         nonce
+ *     in the queue mail    mail    -           -                  0
+ *     moving to bulk       bulk    mail        the new schedule   random, to identify this move
+ *     being removed        -       bulk        -                  random
  *
  * Another process may move the schedule to another queue at any time, so writes use optimistic
  * concurrency. The caller reads the location into a jobq__schedule_ref. If that is out of date by
@@ -65,8 +71,7 @@ int jobq__schedule_read(const jobq__schedule_ref *ref, jobq_slice queue,
                                                       : jobq__schedule_fail_unreadable(ref->name);
 }
 
-/* Returns false if the record is unreadable. A missing one gives a location without queues. The
- * fields after `queue` describe a move or removal that is in progress (move.c). */
+/* Returns false if the record is unreadable. A missing one gives a location without queues. */
 static bool decode_location(jobq_slice value, jobq__schedule_location *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -133,9 +138,9 @@ static void write_if_location_unchanged(jobq__txn *txn, void *user_data)
 /* Runs `write` in a transaction on `queue`, unless the location has changed. Returns 0,
  * JOBQ__LOCATION_CHANGED or an error code.
  *
- * The location may still change between the check and the commit. That is safe: the other process
- * must take this queue's lock before it touches the schedule, and losing the lock makes this
- * commit fail. */
+ * The transaction locks only `queue`, so another process may begin a move after the check. That is
+ * safe, because it needs the same lock to touch the schedule. Either it waits and sees this write,
+ * or it takes the lock over, in which case this commit fails and the check runs again. */
 int jobq__schedule_commit(const jobq__schedule_ref *ref, jobq_slice queue,
                           jobq__schedule_writer *write, const void *argument)
 {

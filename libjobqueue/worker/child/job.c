@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts a job in a child process: turns a message from the dispatcher (the process that fetches
- * jobs) into the jobq_job that the handler receives. Start at jobq__child_open_job.
+ * Starts a job in a worker's child process: turns a message into the jobq_job that the handler
+ * receives. Start at jobq__child_open_job.
  *
- * Messages arrive in the job ring, a ring buffer in the child's slot of the shared memory.
+ * The child talks to two other processes through its "slot" of the shared memory:
  *
- * A child may run several async jobs at once. Each gets two records with the same index: an
- * attempt, which is private, and a run entry in the slot, from which the supervising master process
- * learns the job's timeout. Both hold the job's serial number, delivery_number, or 0 while they are
- * free.
+ *     dispatcher    --- job ring --->   child   --- run entries --->   master
+ *     fetches jobs                                                     enforces timeouts
  *
- * A "failure hook" is an internal job that runs the `failed` callback of a dead job.
+ * The job ring is a ring buffer of messages. A payload that is too large for it is in `overflow`.
+ *
+ * Most jobs are "exclusive": they run alone, at index 0. Async jobs can run concurrently, and each
+ * takes the first free index. If the job with the serial number 41 starts while 40 is running:
+ *
+ *     index   delivery_number   child->attempts (private)   run entry (shared)
+ *     0       40                the jobq_job of 40          its start time and deadline
+ *     1       41                the jobq_job of 41          its start time and deadline
+ *     2       0 = free
  */
 #include <string.h>
 
@@ -31,8 +37,7 @@ bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_mess
             child->running < child->slot->concurrency && child->running < message->concurrency);
 }
 
-/* Counts the job as running and returns the index of the first free attempt. That is always 0 for
- * an exclusive job (one that runs alone). */
+/* Counts the job as running and returns the first free index. */
 static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *message)
 {
     uint32_t i = 0;
@@ -115,8 +120,10 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
     return true;
 }
 
-/* Returns what the language binding must do next (JOBQ_STEP_*), an error code, or 0 for a failure
- * hook whose dead job could not be loaded. */
+/* Returns what the language binding must do next (JOBQ_STEP_*), or an error code.
+ *
+ * The job may be a "failure hook", which runs the `failed` callback of a dead job. If that dead job
+ * cannot be loaded, the result is 0. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
@@ -128,8 +135,8 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     const uint64_t delivery_number = message->delivery_number;
     const uint64_t dead_job_size = message->dead_job_n; /* in bytes; only for a failure hook */
 
-    /* `unresolved` means that the dispatcher does not know the options of the job's handler, and
-     * has sent the job only to ask for them. The handler does not run yet. */
+    /* An `unresolved` job does not count as started. The dispatcher has sent it only to learn the
+     * options of its handler, and will send it again. */
     if (!message->policy.unresolved)
         jobq__loop_job_started(worker); /* makes the events `looping` and `idle` due again */
     child->attempts[i].delivery_number = delivery_number;

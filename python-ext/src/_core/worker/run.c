@@ -1,19 +1,28 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a started worker's steps to its loop in jobqueue/worker.py. A step is the next thing to
- * do: run a job, run the failure hook of a dead (permanently failed) job, fire an event, wait or
- * stop. After running a job, Python settles it, which records its outcome.
+ * The methods with which the loop in jobqueue/worker.py drives the C library's worker. Each next()
+ * returns a "step", the next thing to do. For example:
  *
- * The loop runs in a child process of the worker, or inline in the application's own process.
+ *     next()     STEP_JOB     Python runs the job's handler,
+ *     settle()                and records the outcome: the job has failed for good, and is "dead".
+ *     next()     STEP_EVENT   Python calls the event's listeners.
+ *     next()     STEP_HOOK    Python runs the dead job's `failed` callback, its "failure hook",
+ *     settle()                which is an internal job with an outcome of its own.
+ *     next()     STEP_STOP
+ *     finish()
  *
- * self->job is the Python Job of the current step, which the next step invalidates.
- * self->state->job is the library's job that a timeout would interrupt (interrupt.c).
+ * self->job is the current step's Python Job. It wraps a jobq_job that the library reuses, so
+ * settle() and next() invalidate it. self->state->job tells the signal handler (interrupt.c) which
+ * jobq_job a timeout would interrupt.
+ *
+ * The loop runs in a child process of the worker, or "inline" in the application's own process.
+ * Inline, it shares its Queue's connection with other threads, so its calls must lock the Queue.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
 
-/* Runs a worker call without the GIL (Python's global lock). An inline worker locks its Queue,
- * except while idle. */
+/* Runs a library call without the GIL (Python's global lock). Inline, it holds the Queue's lock,
+ * except while the call waits for jobs. */
 #define WORKER_CALL(self, result, call)                   \
     do {                                                  \
         const bool locked_ = !(self)->is_child;           \
@@ -66,8 +75,8 @@ static PyObject *begin_event_step(core_worker *self, const jobq_event *event)
                          source ? self->job : Py_None, queue, (Py_ssize_t)n, event_data(event));
 }
 
-/* Makes `job` the current job, which a timeout or a stop can interrupt. A failure hook runs as an
- * internal job of its own. The result ends with a `detail` that depends on the step:
+/* Makes `job` the current job, which a timeout or a stop can interrupt. The result ends with a
+ * `detail` that depends on the step:
  *
  *     (STEP_JOB,  Job,              handler index or -1, the payload's decoding error or None)
  *     (STEP_HOOK, the internal Job, handler index or -1, the dead job's JobInfo or None)
@@ -85,7 +94,6 @@ static PyObject *begin_job_step(core_worker *self, int step, jobq_job *job)
         detail = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
     }
 
-    /* Inline, other threads may use the same Queue, so calls for the job must lock it. */
     ((core_job *)self->job)->needs_lock = !self->is_child;
     self->state->job = job;
     self->state->job_queue = self->is_child ? NULL : self->queue;

@@ -1,19 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Schedules the next attempt of jobs that a worker has run.
+-- Schedules the next attempt of jobs that a worker has run. The caller, settle_series(), has
+-- already ended their reservations.
 --
--- settle_series() has already ended the reservations of the jobs, whose primary keys are `seqs`.
--- adds_detail says that it will store an error, result or history entry for them in job_detail.
+-- Besides its row in `job`, a waiting job needs a row in one of three tables:
 --
--- Concurrency and rate limits count jobs by group, such as a customer. A job with a group is
--- "blocked" until its limits admit it. The flags in job.admission then say that it counts against
--- them. journal_changes() tells the limits that these flags are about to be cleared.
+--   retry     group    table
+--   in 30 s   any      delayed
+--   now       none     ready, from which workers fetch
+--   now       "acme"   blocked, until acme's concurrency and rate limits "admit" the job again
+--
+-- An admitted job has flags in job.admission, and counts against its group's limits. Workers keep
+-- those counts from an event log, so journal_changes() must log the flags before they are cleared.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the jobs that still exist. delays_ms has one element per job, and the new_ parameters are
--- the counters as the worker has computed them. With `awaits`, the jobs wait for something such as
--- a signal, and the delay is the timeout.
+-- Returns the primary keys of the jobs that still exist.
+--   seqs, delays_ms  each job's primary key and delay
+--   adds_detail      the caller will store an error, result or history entry in job_detail
+--   awaits           the jobs wait for something such as a signal, and the delay is the timeout
+--   new_...          the counters, as the worker has computed them
 CREATE OR REPLACE FUNCTION @.settle_retry(
     queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[],
     awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint,
@@ -26,8 +32,6 @@ BEGIN
     -- ADMISSION_ORDERED, so that the later jobs of an ordered group cannot overtake it.
     PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
 
-    -- Each job becomes delayed if it is not due yet. A job that is due becomes blocked if it
-    -- has a group, and otherwise ready.
     WITH updated AS (
         UPDATE @.job SET
             available_at = CASE
