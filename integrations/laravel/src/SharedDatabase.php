@@ -18,14 +18,19 @@ use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
 
 /**
- * Makes a dispatch commit or roll back with the application's transaction, if the jobs belong to its database. Queue
- * uses one of three methods, depending on where the store (jobqueue's tables) is:
+ * Makes a dispatch commit or roll back with the application's transaction, as with Laravel's database driver. If this
+ * transaction fails, no job may remain:
  *
- * - In that database: connection() finds the application's connection, through which Queue inserts the job.
- * - In a substitute for that database: deferUntilCommit() pushes after the commit. The substitute is a separate file
- *   if the database is SQLite, and memory in tests (see isResetByTests()).
- * - In memory because a test has set the DSN "memory:" itself: undoOnRollback() pushes at once. The write gets a
- *   number, its label, by which a rollback removes the job again.
+ *     DB::transaction(fn() => SendInvoice::dispatch(Order::create($data)));
+ *
+ * A setting such as 'store' => 'database:main' ties the jobs to a connection, whose name the methods get as $database.
+ * Queue chooses a method by where the store, which holds the jobs, really is:
+ *
+ *     the store is                                  method              the job is
+ *     in that database                              connection()        inserted inside the transaction
+ *     in a separate file, because "main" is SQLite  deferUntilCommit()  pushed after the commit
+ *     in memory, because tests reset "main"         deferUntilCommit()  pushed after the commit
+ *     in memory, because the DSN is "memory:"       undoOnRollback()    pushed at once, and removed by a rollback
  *
  * The class also keeps the application's SQLite transactions from failing when workers write to the same file.
  *
@@ -42,7 +47,7 @@ final class SharedDatabase
 
     private int $nextDeferredPosition = 0;
 
-    /** The label of the latest write of undoOnRollback(). */
+    /** undoOnRollback() labels each write with the next number, by which the store can undo that write later. */
     private int $lastLabel = self::NO_LABEL;
 
     /**
@@ -257,7 +262,7 @@ final class SharedDatabase
             return true;
         }
 
-        // A database that a queue connection belongs to has other writers in two cases:
+        // If jobs are tied to this database, it can have two kinds of other writers:
         // - Under jobqueue:work, the jobs that run in parallel to this one.
         // - The workers, if a DSN has put the store into this very file instead of a separate one.
         return collect($this->store->queueConnectionsOf($connection))->contains(

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker record in whose name jobq_queue_reserve fetches jobs.
+ * Provides the leases for jobq_queue_reserve, with which an application fetches jobs itself.
  *
- * In the store, a lease belongs to a worker and covers all its jobs. A job from jobq_queue_reserve
- * needs a lease of its own, and thus a worker record of its own. The queue handle keeps one "spare"
- * record ready. A delivered job takes it, and gives it back when the attempt ends.
+ * In the store, a lease belongs to a registered worker and covers all its jobs. Each job from
+ * jobq_queue_reserve needs its own lease, so it is fetched in the name of a worker that has no
+ * other job. The queue handle keeps one such worker registered, the "spare":
  *
- * If the reply to a fetch is lost, the record may hold a job that nobody runs. It is then
- * abandoned, and the next jobq_queue_reserve requeues its jobs.
+ *     call                    effect                                       spare afterwards
+ *     reserve, queue empty    registers the worker W1                      W1
+ *     reserve returns job A   A takes W1                                   none
+ *     A is completed          A gives W1 back                              W1
+ *     reserve, reply lost     abandons W1, which may now hold a job        none
+ *     reserve, next call      requeues the jobs of W1, and registers W2    W2, if no job takes it
  */
 #include "api/client/spare_worker.h"
 
@@ -25,16 +29,16 @@ int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms)
     int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
     int rc;
 
-    /* An empty id means that there is no record. One from before a fork belongs to the parent. */
+    /* An empty id means that there is no spare. One from before a fork belongs to the parent. */
     if (!spare->id[0] || spare->fork_generation != generation) {
         jobq__id_new_worker(spare->id);
         spare->fork_generation = generation;
     } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
-        return 0;
+        return 0; /* more than half of its lease is left */
     }
 
     rc = jobq__reservation_renew(queue, spare->id, lease_ms, NULL);
-    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare record is simply recreated */
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare is simply registered again */
         spare->id[0] = '\0';
         return rc;
     }
@@ -73,7 +77,7 @@ int jobq__spare_worker_requeue_abandoned(jobq_queue *queue, int64_t lease_ms)
         return jobq__count_if_failed(queue, rc);
 
     queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
-    /* An error is ignored, because the record expires anyway. */
+    /* An error is ignored, because the registration expires anyway. */
     jobq__store_deregister(queue->store, exchange.worker);
     queue->in_doubt_worker[0] = '\0';
     return 0;

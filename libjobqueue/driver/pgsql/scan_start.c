@@ -4,19 +4,24 @@
  * run on the server, in the stored functions of sql/functions/.
  *
  * A deleted row stays in the index until vacuum removes it, which an old open transaction can
- * prevent. A fetch that started at the beginning (a full scan) would step over all these rows. It
- * therefore starts at a mark: the position of the last job that this connection took. A queue has
- * one mark per rank, the sort key that encodes the priority. A mark is the job's available_at and
- * seq (its primary key).
+ * prevent. A full scan, one that starts at the beginning, has to step over all these rows. A fetch
+ * therefore starts at a mark, the position of the last job that this connection took:
  *
- * A job can still appear before a mark, in two ways:
+ *     available_at        10:00     10:01     10:02     10:03     10:04
+ *     seq (primary key)   1         2         3         4         5
+ *                         deleted   deleted   deleted   waiting   waiting
+ *                                             ^ mark
  *
- * 1. It is requeued at its old position, or becomes ready long after it was due. The server then
+ * Each priority ("rank") of a queue has such a range in the index, and its own mark.
+ *
+ * A job that appears before the mark must still be found. That can happen in two ways:
+ *
+ * 1. Job 2 is requeued at its old position, or becomes ready long after it was due. The server then
  *    increments a counter, the queue's epoch, and ignores marks that are sent with an older epoch.
- * 2. Its push is slow to commit: job A is inserted before B, but becomes visible only after B was
- *    taken. The epoch does not change. The marks stay LAG_MS behind the clock to cover short
- *    delays. For longer ones, a full scan runs every RESCAN_INTERVAL_US, and whenever a scan from
- *    the marks finds too few jobs. These "rescans" use at most 1/RESCAN_COST_FACTOR of the time.
+ * 2. The push of job 2 commits only after job 3 was taken, which does not change the epoch. To
+ *    cover short delays, the marks stay LAG_MS behind the clock. For longer ones, the full scan is
+ *    repeated every RESCAN_INTERVAL_US, and whenever a scan from the marks finds too few jobs.
+ *    may_rescan limits these repetitions to 5% of the time.
  */
 #include <string.h>
 

@@ -1,8 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the statements that push or complete a job in the application's own transaction. Every
- * parameter is a string or an integer with an explicit cast, and bytes are hex-encoded, so the
- * statements also work with clients that send all parameters as text.
+ * Builds the statements that push or complete a job in the application's own transaction. This file
+ * only returns SQL and parameters, which then run on the application's connection, such as a PDO:
+ *
+ *     BEGIN;
+ *     INSERT INTO orders ...;
+ *     SELECT id, result FROM jobqueue.push_message(...);    <- from build_push
+ *     COMMIT;
+ *
+ * That connection might lead to the wrong database. A push can therefore carry the id of the
+ * store's database, from identify(), and then stores nothing in any other.
+ *
+ * The SQL is in sql/queries/application.sql, which describes the parameters in each `values` array.
+ * Bytes are hex-encoded, because some clients send all parameters as text.
  */
 #include <jobqueue/sys/array.h>
 
@@ -48,8 +58,8 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Builds a statement that only stores the push as a message, from which a worker creates the job
- * after the commit. The application's transaction then locks nothing, not even a unique key. */
+/* Used for a unique or idempotent job, whose key or id would otherwise stay locked until the
+ * commit. This statement only stores the encoded push, from which a worker creates the job. */
 static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
 {
     bool out_of_memory = false;
@@ -65,9 +75,9 @@ static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH_DEFERRED, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Builds the statement that completes a job, provided that the worker still has the reservation
- * that the token identifies. With keep_tombstone, the done job is kept without its body, to detect
- * a repeated push of its id. */
+/* Builds the statement that completes a job, unless the worker has lost it. The token identifies
+ * the job's row (seq) and this reservation of it (nonce). With keep_tombstone, the done job is kept
+ * without its body, to detect a repeated push of its id. */
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
@@ -88,8 +98,8 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Sets params->statement. Exactly one of params->sql, ->push and ->done is set. `sql` is a query of
- * the dialect below, which only needs the schema's name filled in. */
+/* Sets params->statement. Exactly one of params->sql, ->push and ->done is set. `sql` is one of the
+ * queries in jobq__pgsql_tx_dialect, and only needs the schema's name filled in. */
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 {
     if (params->sql)
@@ -100,8 +110,7 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
                                     : build_push(store, params);
 }
 
-/* Reads the schema version and a number that identifies the store's database. They are used to
- * check that the application is connected to the same one. */
+/* Reads the id and schema version of the store's database, on the driver's own connection. */
 static int identify(void *store, jobq_database *database)
 {
     enum { ID, VERSION, COLUMNS };

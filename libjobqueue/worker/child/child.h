@@ -1,12 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of a child (a process that runs handlers), used by the files in this directory. Its
- * slot is the shared memory through which it talks to the dispatcher process, which fetches the
- * jobs, and to the master process, which supervises it (see ipc/shm.h).
+ * The state and functions of a child, a process that runs handlers. They are private to this
+ * directory.
  *
- * Jobs and events arrive as messages in the slot's job ring (a ring buffer). The language binding
- * calls jobq__child_next in a loop, and each call returns a JOBQ_STEP_* value that says what to do
- * next. To recycle a child is to let it exit after its running jobs, and to replace it.
+ * A child works with two other processes: the master supervises it, and the dispatcher fetches its
+ * jobs from the store. They communicate through the child's slot, an area of shared memory with two
+ * ring buffers (ipc/shm.h):
+ *
+ *     store -> dispatcher -> job ring -> child -> result ring -> dispatcher -> store
+ *
+ * The child's main loop is in the PHP or Python binding. It calls jobq__child_next, which takes a
+ * message from the job ring and says what to do with it: JOBQ_STEP_JOB to run a handler, for
+ * example, or JOBQ_STEP_EVENT to call the application's event listeners.
+ *
+ * A child that reaches a limit, such as recycle_jobs=1000, is recycled: it exits after its running
+ * jobs, and the master replaces it.
  */
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
@@ -18,17 +26,17 @@
 
 enum { JOBQ__CHILD_CONNECTIONS = 8 };
 
-/* A store connection for the calls that a running job makes (store_access.c). It is separate from
- * the worker's queue handle, which the application's threads may be using when the idle connection
- * is closed. */
+/* A connection for a handler that needs the store itself, for example to save a step's result. The
+ * child closes idle connections. It therefore does not use the worker's queue handle, which a
+ * thread of the application might be using at that moment. */
 typedef struct {
     pthread_mutex_t lock; /* held for one store call */
     jobq_queue *queue;    /* NULL until it is needed */
     int64_t used_ms;      /* on the monotonic clock */
 } jobq__child_connection;
 
-/* The state of one running job. The first entry uses worker->job. Async jobs copy their header and
- * body into `payload`, so that the ring can advance while they run. */
+/* One running job. Only async handlers run several at once. Their jobs are copied into `payload`,
+ * so that the ring can advance while they run. attempts[0].job points to worker->job. */
 typedef struct {
     uint64_t delivery_number; /* identifies one reservation of a job; 0 = free */
     int64_t started_us;

@@ -4,14 +4,21 @@
  * as Horizon or supervisord would. It is the top process of the `work` command, and runs no jobs
  * itself; supervisor.h says when it is used.
  *
- * Start reading at run_loop, near the end. Each iteration passes on signals, checks the watched
- * files (--reload), reaps exited processes, reads the reports of the others (channel.h), and starts
- * the pools that are due. exit_policy.c decides whether and when a pool starts again.
+ * A pool outlives its processes. Each process reports its state over a socket (channel.h), and the
+ * supervisor reacts. This is a deployment for the pool "mail", with the option rolling_restart:
  *
- * A restart request, as after a deployment, normally ends the whole command, and the service
- * manager (such as systemd) starts it again. In a rolling restart, the supervisor instead starts a
- * pool's new process while the old one finishes its jobs. jobq__pool_reset detaches a pool from its
- * current process, without stopping that process, and sets when the next one starts.
+ * 1. Process 100 is the pool's `current` one. It sees a restart request, and reports that it is
+ *    draining: it finishes its jobs, but takes no more.
+ * 2. handle_draining calls jobq__pool_reset, which detaches the process and makes the pool due to
+ *    start. Process 100 keeps running, but its `pool` is now NULL.
+ * 3. start_due_pools starts process 101, which loads the new code and becomes `current`.
+ * 4. Process 100 exits, which does not affect the pool. When a current process exits, exit_policy.c
+ *    decides whether and when its pool starts again.
+ *
+ * If no pool has rolling_restart, step 2 ends the whole command instead, and the service manager
+ * (such as systemd) starts it again.
+ *
+ * Start reading at run_loop, near the end.
  */
 #include "worker/pools/supervisor.h"
 
@@ -192,6 +199,7 @@ static void handle_reports(supervisor_state *supervisor, jobq__pool_process *pro
 
     if (!process->pool) /* it was replaced, or its pool was removed */
         return;
+    /* The pool's next process must not obey the same restart requests again. */
     process->pool->seen_restarts = subprocess->seen_restarts;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
         process->pool->in_first_startup = false;

@@ -23,9 +23,15 @@ use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
- * Applies a transport's retry strategy to a step, a part of a handler that is stored and retried separately (see
- * Steps). Messenger never sees the failure of a step that is retried, so this class asks the strategy as the worker
- * would.
+ * Applies a transport's retry strategy to steps. A step is a named part of a handler with its own retries (see Steps).
+ *
+ * The jobqueue extension retries a step without involving Messenger, and knows only the options `tries` and `backoff`.
+ * This class translates the strategy for it. With max_retries: 2, delay: 1000, multiplier: 2 and no jitter:
+ *
+ * - Before the step runs, forInterruptions() returns 3 tries and the backoff [1, 2]. They apply after a timeout or
+ *   crash, when no PHP code can ask the strategy.
+ * - When the step throws, decide() asks the strategy about that exception, and overrides those options. It returns a
+ *   RetryAfter of 1 second for the first failure and of 2 seconds for the second. It makes the third failure final.
  *
  * @internal
  */
@@ -48,8 +54,7 @@ final class StepRetries
     ) {}
 
     /**
-     * Returns the retry options for a step that times out or crashes. No PHP code can ask the strategy then, so this
-     * asks it in advance about each retry, until it refuses one.
+     * Asks the strategy in advance about each retry of a step that times out or crashes, until it refuses one.
      *
      * @return array{int, list<int|float>|int} the tries, and the backoff in seconds
      */

@@ -1,19 +1,28 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Changes and then reads a job's attachments: keys and values that are stored with it, such as the
--- saved results of a multi-step handler and the signals sent to it. A job can await one key, for
--- example that of an approval signal. Writing that key ends the job's delay.
+-- results of its steps and the signals sent to it. They are the fields of one Redis hash per job.
 --
--- The worker that runs the job identifies its reservation in ARGV[5..8], and is rejected if it has
--- lost the job. Other callers, such as the sender of a signal, need no lease.
+-- A job can await one of these keys. For example, a handler waits up to a day for an approval:
+--
+--   1. Its worker calls this script to await the approval's key. That key has no value yet, so the
+--      script saves its name in the hash's AWAITED_FIELD.
+--   2. The worker delays the job by a day, with another script.
+--   3. A web request calls this script to write the key. That clears AWAITED_FIELD and ends the
+--      delay, so the job runs again and finds the value.
+--
+-- If the write comes before 2, the cleared AWAITED_FIELD keeps the job from being delayed.
+--
+-- The worker identifies its reservation in ARGV[5..8], and is rejected if it has lost the job.
+-- Other callers need no reservation.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]     job id
 --   ARGV[2]     1 to write nothing if one of the keys exists
 --   ARGV[3]     1 to return all attachments
 --   ARGV[4]     the key that the job awaits from now on, or ''
---   ARGV[5]     the worker's name in the stream's consumer group, or '' if no lease is required
---   ARGV[6]     priority
+--   ARGV[5]     the worker's name in the stream's consumer group, or '' for other callers
+--   ARGV[6]     priority, which selects the Redis stream that holds the reserved job
 --   ARGV[7]     stream entry id
 --   ARGV[8]     delivery count
 --   ARGV[9..]   for each write: the key, and '=' followed by the value, or '' to delete the key

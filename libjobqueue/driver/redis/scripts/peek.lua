@@ -1,11 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Reads waiting jobs without changing them, so that the code that applies concurrency and rate
--- limits can decide which may run next. It reads two kinds of job:
---   - Blocked jobs still wait for a limit. Those that wait for the same limits form an ordered
---     list, called a lane. A job stores the name of its lane as its group.
---   - Admitted jobs have passed their limits and are ready, but no worker has reserved them yet.
---     The caller may block them again, for example if more urgent jobs keep the workers busy.
+-- limits can decide which may run next. Suppose that the customer "acme" may run one job at a time,
+-- and has pushed A, B and C with priority 3:
+--
+--   B, C  are blocked: they wait for the limit in an ordered list, acme's "lane". The caller reads
+--         the start of a lane to choose the jobs to admit.
+--   A     is admitted: it has passed the limit, and waits for a worker. The caller reads such jobs
+--         to block them again, for example if more urgent jobs keep the workers busy.
+--
+-- Admitted jobs are in the Redis stream whose number is 10 + their priority, so A is in :p13.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    admitted jobs are read only if their priority is below this
@@ -15,7 +19,7 @@
 -- Returns a flat list for each pair, with four values for each job:
 --   1. the encoded job
 --   2. its metadata
---   3. its priority, or for an admitted job the number of its stream (see peek_admitted)
+--   3. its priority, or for an admitted job the number of its stream
 --   4. 1 if it was put at the front of its lane, otherwise 0
 
 --- @include "includes/base"
@@ -47,13 +51,14 @@ end
 local function peek_stream(values, stream_number, wanted)
     local stream = queue .. ':p' .. stream_number
     local function add_if_in_lane(job, encoded_meta)
-        if group_of(job) then
+        if group_of(job) then -- the name of the lane that it came from
             append_all(values, {without_body(job), encoded_meta, stream_number, 0})
             wanted = wanted - 1
         end
     end
 
-    -- First the jobs that workers have given back, which are pending for the consumer REQUEUED.
+    -- First the jobs that workers have given back. Redis cannot undo a delivery, so they remain
+    -- pending entries of the stream, under the pseudo-consumer REQUEUED.
     for _, pending in ipairs(pending_of(stream, REQUEUED, wanted)) do
         local entry_id = pending[1]
         local job, encoded_meta = read_entry(stream, entry_id)
@@ -74,8 +79,7 @@ local function peek_stream(values, stream_number, wanted)
     return wanted
 end
 
--- Returns the values of up to `wanted` admitted jobs, lowest priority first. Those of the
--- priorities 0 to 9 are in the Redis streams with the numbers 10 to 19.
+-- Returns the values of up to `wanted` admitted jobs, lowest priority first.
 local function peek_admitted(wanted)
     local values = {}
     local stream_numbers = priorities(queue) -- highest priority first

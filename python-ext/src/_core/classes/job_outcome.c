@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The private methods of Job with which the package's Python code records how a job has ended: its
- * result, its error and its outcome (done, released, failed and so on). To settle a job is to store
- * that outcome.
+ * The private methods of Job with which the package's Python code records how an attempt has ended:
  *
- * CALL_LOCKED(self, rc, call) runs `rc = call` under the job's lock, because threads may share a
- * Job. Setting `used_store` makes the worker wait for that lock before it ends the job.
+ *     in the application      the package calls
+ *     return 42               _set_result(42, convert)
+ *     raise ValueError("x")   _set_error(b"ValueError", b"x", location, trace)
+ *     job.release(30)         _set_outcome(OUTCOME_RELEASED, 30, None)
+ *
+ * In a handler, these calls only change the Job in memory. After the handler has ended, the worker
+ * settles the job, which means that it writes the outcome to the store. A job from Queue.reserve()
+ * (CORE_JOB_RESERVED) has no worker, so _set_outcome() settles it at once.
+ *
+ * Threads may share a Job, so CALL_LOCKED(self, rc, call) runs `rc = call` under the job's lock.
  */
 #include "classes/job_methods.h"
 #include "codec/codec.h"
@@ -61,9 +67,7 @@ PyObject *core_job_set_result(core_job *self, PyObject *args)
     return store_exception_as_result(self);
 }
 
-/* _set_outcome(outcome, delay or None, result): settles a job from Queue.reserve() at once. In a
- * handler, it only notes the outcome, and the worker settles the job after the handler has
- * returned. */
+/* _set_outcome(outcome, delay or None, result) */
 PyObject *core_job_set_outcome(core_job *self, PyObject *args)
 {
     PyObject *delay, *result;
@@ -125,7 +129,7 @@ PyObject *core_job_done_statement(core_job *self, PyObject *args)
         !core_job_require_active(self, "done_statement") || !set_result(self, result)) {
         return NULL;
     }
-    self->used_store = true;
+    self->used_store = true; /* the worker must wait for the lock before it settles the job */
     CALL_LOCKED(self, rc, jobq_job_done_statement(self->job, placeholders, &statement));
     return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }

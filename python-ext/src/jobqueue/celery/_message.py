@@ -47,9 +47,9 @@ def build_payload(
 
 
 def with_queue(envelope: dict[str, Any], queue: str) -> dict[str, Any]:
-    """Returns the envelope with the queue's name added, unless the routing key is that name.
+    """Returns the envelope with the job's first queue, so that read_envelope() can notice a move.
 
-    read_envelope() needs the original queue to notice that an operator has moved the job.
+    The routing key usually names that queue already, and nothing is added then.
     """
     is_named = envelope["delivery_info"]["routing_key"] == queue
     return envelope if is_named else {**envelope, "queue": queue}
@@ -68,9 +68,14 @@ class Message(kombu.Message):
             body = _edit_body(task, job.payload, envelope["headers"])
         super().__init__(body, job, **envelope, **options)
 
-        # retry() gives the job a new message, and saves the number of runs so far as earlier_runs.
-        # Any other number means that this message has been delivered before. `releases` counts the
-        # runs that put the job back in its queue without using an attempt.
+        # A job can run again without a redelivery, because retry() gives it a new message:
+        #
+        #                      runs  earlier_runs  redelivered
+        #   first run          0     missing       no
+        #   after retry()      1     1             no
+        #   after a crash too  2     1             yes
+        #
+        # `releases` counts the runs that put the job back in its queue without using an attempt.
         runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
         if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True
@@ -79,8 +84,8 @@ class Message(kombu.Message):
 def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
     """Returns the stored envelope, adjusted for what an operator has done to the job.
 
-    A task that a user has retried no longer expires, because Celery would discard it.
-    A task that a user has moved is routed to its new queue, because retry() repeats the route.
+    A manually retried task no longer expires, because Celery would discard it.
+    A moved task is routed to its new queue, because retry() repeats the route.
     """
     envelope: dict[str, Any] = json.loads(job.payload["envelope"])
     original_queue = envelope.pop("queue", envelope["delivery_info"]["routing_key"])
@@ -98,7 +103,7 @@ def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
 
 
 def was_retried_manually(job: Job) -> bool:
-    """Whether a user has retried the job after it had failed for good or was cancelled."""
+    """Whether an operator has retried the job after it had failed for good or was cancelled."""
     return bool(job._renewed)
 
 

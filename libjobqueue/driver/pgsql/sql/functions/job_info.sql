@@ -2,13 +2,18 @@
 --
 -- Reads the details of jobs, for the dashboard and commands.
 --
--- The caller first finds the jobs in an index: one by its id with find_seq(), or a page of them
--- with list.sql. A page consists of sort keys (rank, time, seq), where `seq` is the job's primary
--- key and `rank` encodes its priority. The functions are STABLE, so both steps see the same
--- snapshot if they are in one statement.
+-- The caller first finds the jobs: one by its id with find_seq(), or a page of them with list.sql.
+-- job_info() then joins four tables. For a running job whose primary key `seq` is 42:
 --
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+--   job         seq 42: its payload and counters, and the state LIVE (neither done nor dead)
+--   job_detail  seq 42: its last error, history and result, if it has any
+--   reserved    seq 42 is reserved by worker 7
+--   worker      the lease of worker 7 expires at 12:00:30
+--
+-- The job is reported as reserved only until 12:00:30, even if its row in `reserved` remains.
+--
+-- The functions are STABLE, so both steps see the same snapshot if they are in one statement.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns the primary key of a job, or NULL if there is no such job. queue_name is NULL for any
 -- queue.
@@ -23,7 +28,8 @@ BEGIN
     );
 END $$;
 
--- Returns one row for each sort key (ranks[i], times[i], seqs[i]). The row ends with that key,
+-- Returns one row for each job of a page. A job is given by its ascending sort key in the listing,
+-- (ranks[i], times[i], seqs[i]), where the rank encodes the priority. The row ends with that key,
 -- which the caller sorts by and uses as the next cursor. ../schema.sql describes the job's columns.
 --
 -- keys_only omits the payload, error, history and result. omits_large omits a body, and a done
@@ -47,7 +53,6 @@ BEGIN
     RETURN QUERY
     SELECT
         j.queue,
-        -- A job without a live worker is ready, delayed, blocked, done or dead.
         CASE WHEN live_worker.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END AS state,
         j.rank,
         j.available_at,
@@ -102,7 +107,7 @@ BEGIN
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR}
         END AS unique_role,
-        -- A blocked job was put ahead of the others, so its sort key is negative.
+        -- A negative rank puts a job ahead of the others that wait for the same limit.
         sort_key.rank < 0 AS goes_first,
         j.has_attachments,
         j.awaited,
@@ -114,7 +119,7 @@ BEGIN
         sort_key.time AS key_time,
         sort_key.seq AS key_seq
     FROM unnest(seqs, ranks, times) AS sort_key(seq, rank, time)
-    -- abs() undoes the negation in the sort key of a dead job.
+    -- Dead jobs are listed newest first, so their sort key has -seq.
     CROSS JOIN LATERAL (SELECT * FROM @.job AS job WHERE job.seq = abs(sort_key.seq) OFFSET 0) AS j
     LEFT JOIN LATERAL (
         SELECT *

@@ -7,8 +7,16 @@
 --   entry_info    a ready or reserved job, which is an entry of a Redis stream
 --   record_info   a delayed, blocked, done or dead job, which is a "record" in the hash :jobs
 --
--- Both consist of the encoded `job` (job.lua), whose last parts are the header (its options) and
--- the body (its payload), and of encoded metadata (metadata.lua), which has its counters and times.
+-- Both hold two encoded strings. `job` ends with the options (header) and the payload (body), and
+-- `meta` has the counters and times. The rest comes from other keys of the queue. For example, the
+-- job "order-7" of priority 5 is running again after its first worker died:
+--
+--   stream :p5      entry 1700-0, with `job` and `meta`; its consumer names the current worker
+--   hash :detail    by job id: the last error, the history of attempts and the result
+--   hash :delivery  by the entry's location, "5:1700-0": the progress and any cancel request
+--   hash :rescued   by location: the crash counts, which supersede those in `meta`
+--
+-- The last two exist because Redis cannot change a stream entry.
 --
 -- The parameter `source` says where and how to read:
 --
@@ -107,7 +115,7 @@ local function encode_job_info(source, cursor, info)
         info.rescue_counters or '',
         optional(info.last_error),
         info.history or '',
-        info.cancel or '', -- a cancel request that is not in the metadata
+        info.cancel or '', -- from :delivery; an earlier cancel request is in `meta`
         info.kept_until or 0,
         optional(info.progress or info.result),
         unique_key_role(source, info.id, info.job),
@@ -149,7 +157,6 @@ local function add_delivery_info(source, info, consumer)
     if source.form ~= RDS_FORM_KEYS_ONLY then
         info.progress = progress
     end
-    -- If a worker's lease has expired, these supersede the crash counts in the metadata.
     info.rescue_counters = call('HGET', queue .. ':rescued', location)
     info.meta = current_meta(queue, location, info.meta)
 

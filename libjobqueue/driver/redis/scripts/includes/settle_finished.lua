@@ -1,11 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records that a reserved job is done or has failed for good (is dead). Its stream entry has
--- already been deleted. A job that is to be kept is added to `records`, a batch that the caller
--- stores.
+-- Records the end of jobs that will not run again. A worker reports several jobs at once, each in a
+-- `settlement` with the job's `id`, `priority` and encoded `job`. settle_complex.lua removes them
+-- from the reserved jobs, and calls one of these functions for each:
 --
--- A `settlement` is the worker's report, with the job's `id`, `priority` and encoded `job`.
--- `context` has the `queue` and the time `now`. Both come from settle_complex.lua.
+--   settle_as_deleted    the job is done, and nothing of it is kept
+--   settle_as_retained   it is done, and is kept for a while, as with keep_done=3600
+--   settle_as_dead       it has failed for good, and is kept so that an operator can retry it
+--
+-- To save commands, they only collect the jobs. The caller then deletes the first kind with
+-- delete_completed_jobs(), and stores the others from the batch `records`.
+--
+-- `context` has the `queue` and the time `now`. `meta` has the job's counters and times.
 
 --- @include "includes/base"
 --- @include "includes/detail"
@@ -21,8 +27,9 @@
 local completed_job_ids = {} -- the jobs to delete
 local completed_details = {} -- their fields in the hash :detail: error, history and result
 
--- Lets other jobs proceed, by writing the job's end to the journal (the queue's event log) and by
--- releasing its unique key. `reason` says why a job is dead, and is 0 for a done job.
+-- Lets the jobs that wait for this one proceed. They may need its unique key, need its slot under a
+-- concurrency limit, or follow it in a chain. Workers handle the last two cases when they read of
+-- its end in the journal, the queue's event log. `reason` says why it is dead, or is 0.
 local function report_end_and_release_key(context, settlement, event, reason, result)
     local queue = context.queue
     local job = settlement.job
@@ -53,7 +60,7 @@ end
 -- Keeps a completed job for `retention_ms`, with or without its body.
 local function settle_as_retained(context, records, settlement, meta, retention_ms, result)
     local job = settlement.job
-    if settlement.op ~= RDS_OP_RETAIN then -- kept only to detect a repeated push
+    if settlement.op ~= RDS_OP_RETAIN then -- RETAIN_TOMBSTONE, which only detects a repeated push
         job = without_body(job)
     end
     report_end_and_release_key(context, settlement, JOBQ_JOB_EVENT_DONE, 0, result)
@@ -74,7 +81,7 @@ end
 -- Removes the jobs that settle_as_deleted() has collected from all indexes, with their details.
 local function delete_completed_jobs(queue)
     if #completed_job_ids > 0 then
-        remove_routes(unpack(completed_job_ids))
+        remove_routes(unpack(completed_job_ids)) -- the index from job id to queue
         call('ZREM', queue .. ':retrying', unpack(completed_job_ids))
         call('HDEL', queue .. ':ids', unpack(completed_job_ids))
         call('HDEL', queue .. ':detail', unpack(completed_details))
