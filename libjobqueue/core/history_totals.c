@@ -2,13 +2,21 @@
  *
  * Keeps track of how large the history of completed jobs is, and how far back it reaches.
  *
- * The history is stored in chunks (history.h). Adding them up would be slow, because a quiet queue
- * has one per job. Instead, one totals entry per queue and day counts the jobs and bytes that were
- * added and removed. When a worker writes that entry, the store adds to its `sums`, keeps the
- * greater `peak` and replaces its `data` (activity_log.h).
+ * The history is stored in "chunks", each with the jobs that one process has completed within a
+ * second (history.h). Adding them all up would be slow, so each queue has one totals entry per day.
  *
- * Jobs are removed in two ways. The oldest chunks are "evicted" when the history outgrows the
- * option `history_size`, and single jobs are "deleted" on request.
+ * Workers update that entry without reading it. They write a change (a jobq_activity), and the
+ * store merges it: it adds the `sums`, keeps the greater `peak` and replaces the `data`.
+ *
+ *     change                                sums                        the history then begins at
+ *     a chunk is stored at 01:00            3 jobs, 600 bytes added     01:00
+ *     a chunk is stored at 09:00            2 jobs, 400 bytes added     01:00
+ *     a chunk is stored at 10:00            4 jobs, 800 bytes added     01:00
+ *     the first two are "evicted"           5 jobs, 1000 bytes removed  09:00
+ *     an operator deletes a job             1 job removed               09:00
+ *
+ * jobq__history_measure now reports 3 jobs and 800 bytes. The last column is encoded in `peak`.
+ * The oldest chunks are evicted whenever the history outgrows the option `history_size`.
  *
  * If a process dies between changing a chunk and its totals, the totals are inexact until that day
  * expires.
@@ -107,7 +115,7 @@ static void add_difference(int64_t *sum, int64_t added, int64_t removed)
         *sum += (added - removed) % (INT64_MAX / 4);
 }
 
-/* Records the time and queue of the day's last eviction, if it is the latest one so far. */
+/* Keeps the latest eviction of any queue in `sum`. Jobs before that time may be missing. */
 static void note_latest_eviction(jobq_history *sum, const jobq_activity *day)
 {
     if (has_evictions(day) && history_begins_at_ms(day) > sum->evicted_until_ms) {

@@ -1,9 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes the replies that take too long for the server's event loop: the groups of dead jobs and
- * the health checks. Each run of such a task has its own thread and store connection, and writes
- * JSON into memory. The event loop keeps the latest result and sends it to every client, until it
- * is too old or a request has changed the store. background.h documents the functions.
+ * Computes the dashboard's replies that take too long for the HTTP server's event loop. There are
+ * two such "tasks": grouping the dead jobs, and the health checks. Each "run" of a task has its own
+ * thread and store connection, and writes JSON into memory. A request gets it in one of two ways.
+ *
+ * jobq__background_reply_if_cached never waits. It is only for large stores, where all clients
+ * share the latest result. For the dead jobs, whose interval_ms is 10 s:
+ *
+ *     age of the result   is it sent?   does a new run start?
+ *     under 10 s          yes           no
+ *     10 to 30 s          yes           yes
+ *     over 30 s           no            yes
+ *
+ * A result is not sent either if a request has changed the store since its run began.
+ *
+ * Without a cached result, a request groups the dead jobs itself. For the health checks, it calls
+ * jobq__background_await, which starts a run and waits briefly. If the run takes longer, the client
+ * repeats its request until the result is there.
  */
 #include "server/background.h"
 
@@ -131,9 +144,8 @@ static void write_result(jobq__request *request, jobq__background_run *run)
     run->was_sent = true;
 }
 
-/* Starts a run if the latest result is old. A small store needs none, because requests can compute
- * their replies quickly. Neither does a dashboard embedded in an application, which has no
- * threads. */
+/* Refreshes the cached result of a large store. A dashboard that is embedded in an application has
+ * no threads, and so starts no runs. */
 void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind)
 {
     jobq__background_task *task = &server->tasks[kind];

@@ -5,14 +5,21 @@
  * a chain, batch or graph of jobs, its "members". The child jobs that one parent job starts also
  * form a flow.
  *
- * 1. Before the jobs are deleted, jobq__erasure_discard_flows "discards" each flow whose members
- *    are all erased, or whose parent is. A discarded flow starts nothing more. Its callbacks or
- *    child jobs are added to erasure->derived, so that they are erased too.
- * 2. After the jobs are deleted, jobq__erasure_finish_flows deletes the discarded flows.
+ * Take the chain [Charge(42), Ship(42)] with a `catch` callback. Charge has started child jobs.
+ * erase_members.c has already stored "erased" as the result of both members, and has added the
+ * chain to erasure->changed_flows. Two steps remain:
  *
- * A flow is stored in the key-value map of one queue, its `home`. Its "summary" record has its
- * state and counters. By now, erase_members.c has stored "erased" as the result of each erased
- * member.
+ * 1. jobq__erasure_discard_flows finds that 2 of 2 members are erased, and "discards" the chain:
+ *    it stays in the store, but starts no more jobs. The flow of Charge's children is discarded
+ *    because its parent is erased. The callback and the children may hold the person's data without
+ *    matching user_id=42, so their ids go into erasure->derived, to be erased too.
+ * 2. Once erase.c has deleted all these jobs, jobq__erasure_finish_flows deletes both flows. If the
+ *    erasure is interrupted before that, the next one finds the discarded flows and continues.
+ *
+ * The batch [Mail(41), Mail(42)] would stay, because only 1 of its 2 members is erased.
+ *
+ * A flow is stored in the key-value map of one queue, its `home`. Its "summary" is the record with
+ * its state and counters.
  */
 #include "api/admin/erase_flows.h"
 
@@ -30,7 +37,7 @@ typedef struct jobq__examined_flow {
     jobq__flow_summary summary; /* as it was read, before step 1 changed it */
 
     bool must_discard; /* step 1 has chosen it */
-    bool is_discarded; /* step 1 has processed it */
+    bool is_discarded; /* by this erasure, whereas summary.is_discarded predates it */
     bool is_deleted;   /* step 2 has deleted its last key */
 } examined_flow;
 
@@ -54,8 +61,9 @@ static int count_if_erased_or_skipped(void *count, jobq_slice home, jobq_kv item
     return 0;
 }
 
-/* Sets `must_discard` if all members are erased or skipped. The flow must also be sealed, which
- * means that the application has finished storing its members. */
+/* Sets `must_discard` if all members are erased. One that a stopped flow has skipped counts too,
+ * because it has left no data. A flow that is not yet "sealed" stays, because the application is
+ * still storing its members. */
 static int decide_whether_to_discard(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waits for jobs by polling, because the server has no notifications. The interval starts at 10 ms
- * and grows while nothing happens. It persists across calls, so that a series of short waits also
- * backs off. The backoff also applies when ready jobs are locked by another connection.
+ * Blocks an idle worker until its queues may have work, or a client until a job has ended. MySQL
+ * has no notifications, so a wait polls, sleeps and polls again. The sleeps start at 10 ms and grow
+ * while nothing happens, even from one wait to the next.
  *
- * The control version is a counter of pauses, restarts and cancel requests; a change ends the wait.
+ * A poll also reads the "control version", which every pause, restart or cancel request increments.
+ * The wait ends if that differs from the version that the worker has seen.
  *
- * A wait usually follows an exchange, the call that acknowledges and reserves jobs. If that found
- * the queues empty, the first poll is skipped.
+ * A worker alternates between waits and "exchanges", the calls that acknowledge and reserve jobs.
+ * The last exchange decides how jobq__mysql_wait begins:
+ *
+ *     the exchange found                  recorded in          the wait begins with
+ *     jobs locked by other connections    store->contended     a sleep, to avoid a busy loop
+ *     no more work, at most 5 ms ago      store->found_empty   a sleep, to save a query
+ *     anything else                                            a poll
  */
 #include <poll.h>
 
@@ -35,9 +41,10 @@ static bool has_queues(const jobq_wait *wait)
     return wait->queue_count > 0 || wait->watch;
 }
 
-/* A worker with many queues passes a "watch", which finds work without a lookup per queue
- * (watch.c). The ordinary poll then names no queue, and only reads the control version and the next
- * due time. If the watch knows of work that is due sooner (timer_ms), that time is used. */
+/* The poll for a worker with very many queues, which passes them as a "watch" instead of in
+ * wait->queues. The usual query, given no queues, reads only the control version and the next due
+ * time. watch.c then searches all queues together. It sets watch->is_due if one has work now, and
+ * watch->timer_ms to when one will. */
 static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 {
     int rc = jobq__mysql_poll_queues(store, NULL, 0, found);
@@ -200,8 +207,7 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
     const int64_t timeout_ms =
         wait->timeout_ms < 0 || wait->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : wait->timeout_ms;
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
-    /* The last exchange found jobs, but other connections had locked them. A poll would report the
-     * same jobs at once. To avoid a busy loop, the wait sleeps first and keeps backing off. */
+    /* Every poll reports locked jobs as ready, so finding them must not restart the backoff. */
     const bool contended = store->contended && has_queues(wait);
     int result = KEEP_WAITING;
 

@@ -1,10 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Asks the store whether a wait (wait.c) can end: whether an idle worker's queues have work, or
- * the job that a client awaits has ended.
+ * The "check" that a wait (wait.c) makes between its sleeps. It asks whether an idle worker's
+ * queues have work, or whether the job that a client awaits has ended.
  *
- * The same query registers the connection in the table `listener`. Pushes notify only queues that
- * have listeners, so they cost no NOTIFY while all workers are busy.
+ * A NOTIFY ends such a sleep, but a push sends one only if the table `listener` has a row for its
+ * queue. Pushes thus cost no NOTIFY while all workers are busy. The check also writes these rows,
+ * which "registers" the connection. For a worker of the queue "mail":
+ *
+ *      0 s  It becomes idle. The check finds nothing, and registers it for "mail" until 60 s.
+ *     30 s  A periodic check renews the registration until 90 s.
+ *     40 s  A push notifies it, and the wait ends. The registration stays for the next wait.
+ *     41 s  It has been busy for a second, so its next fetch removes the registration (exchange.c).
+ *
+ * The connection remembers its registration in two fields of `store`:
+ *
+ *     listener_expires_us  when it expires, or 0 if there is none
+ *     listener_hash        a hash of the queues and the job that it covers
  */
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "driver/pgsql/wait.h"
@@ -12,11 +23,11 @@
 
 enum {
     REGISTRATION_TTL_MS = 60000,
-    RENEW_MARGIN_US = 35000000 /* renew a registration that expires within this time */
+    RENEW_MARGIN_US = 35000000 /* longer than the 30 s that can pass between two checks */
 };
 
-/* A registration outlasts the wait. exchange.c removes it once the worker has been busy for a
- * second, and sets store->listener_expires_us to 0. */
+/* Whether the registration is missing, expires soon, or does not cover this wait. A connection
+ * behind a pooler is not `listening`: it gets no notifications, and so never registers. */
 bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait)
 {
     const bool awaits_anything = wait->params->queue_count > 0 || jobq__pgsql_awaits_job(wait);
@@ -33,8 +44,8 @@ static void record_registration(pgsql_store *store, const pgsql_wait *wait)
 
     store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
     store->listener_hash = wait->listener_hash;
-    /* wait.c checks again shortly after registered_us, for pushes that began before it and so sent
-     * no notification. A mere renewal leaves no such gap. */
+    /* A push that began before a new registration sends no notification, and may commit after this
+     * check. wait.c therefore checks again shortly after registered_us. */
     if (is_new)
         store->registered_us = jobq__clock_mono_us();
 }
@@ -66,8 +77,9 @@ enum {
 };
 
 /* Calls the stored function poll(), which also registers this connection if that is necessary.
- * The "marks" are only an optimization: they tell the index scans of ready and delayed jobs where
- * to start, in order to skip deleted rows (scan_start.c). */
+ *
+ * A "mark" is a position at which an index scan starts, in order to skip deleted rows
+ * (scan_start.c). Each queue has marks for its ready jobs. `due_mark` is for all delayed jobs. */
 static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t due_mark,
                           int64_t row[POLL_COLUMNS])
 {
@@ -76,6 +88,7 @@ static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t du
     int rc;
 
     jobq__pgsql_restart_deadline(store);
+    /* An awaited job is registered like one more queue, whose name is job_key. */
     jobq__pgsql_add_array(&args, PG_TEXT,
                           wait->params->queue_count + (jobq__pgsql_awaits_job(wait) ? 1 : 0));
     for (size_t i = 0; i < wait->params->queue_count; i++)
@@ -111,17 +124,20 @@ static int64_t next_due_ms(const jobq_wait *params, const int64_t row[POLL_COLUM
 int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t *due_us_out)
 {
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
-    jobq_watch *watch = wait->params->watch; /* set if the worker has very many queues */
+    jobq_watch *watch = wait->params->watch;
     int64_t row[POLL_COLUMNS], due_ms;
     int rc = run_poll_query(store, wait, due_mark, row);
 
+    /* A worker with very many queues lists them in a "watch", which is checked separately and sets
+     * watch->is_due. For other workers, `watch` is NULL and this does nothing. */
     rc = rc ? rc : jobq__pgsql_refresh_watch(store, watch);
     if (rc < 0)
         return rc;
 
     due_ms = next_due_ms(wait->params, row);
     *due_us_out = jobq__pgsql_to_monotonic_us(due_ms, row[POLL_NOW]);
-    /* Record what the scan of delayed jobs has cost. It only read them, so its mark stays. */
+    /* The cost decides how often a scan may ignore due_mark and read the whole index. The mark must
+     * not advance, because poll() has not made the due jobs ready. */
     jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                              row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
@@ -130,8 +146,8 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
     if (due_ms > 0 && due_ms <= row[POLL_NOW])
         return JOBQ_WAIT_JOBS;
 
-    /* No job is ready, so those that notifications have announced went to other workers. Cancel the
-     * timers for fetching them (wakeup.c). */
+    /* Each notification of a push has started a timer for fetching its job (wakeup.c). No job is
+     * ready, so other workers were faster. Cancel the timers. */
     store->wakeup_count = 0;
     return jobq__pgsql_has_control_changed(store, wait->params) ? JOBQ_WAIT_CONTROL
                                                                 : check_job(store, wait);

@@ -2,15 +2,24 @@
  *
  * Encodes and decodes the jobs that are stored in Redis. A stored job has two strings:
  *
- *   job       what was pushed: a fixed-size prefix with flags and lengths, then the id, name,
- *             unique key, group, deduplication window, header and body
- *   metadata  what changes between attempts: a flag byte, 8-byte times and counters, and a byte
- *             for has_attachments; a new ready job has none
+ *   job       what was pushed:
+ *             prefix | id | name | unique key | group | deduplication window | header | body
+ *   metadata  what changes between attempts; empty for a new ready job:
+ *             flags | 14 times and counters of 8 bytes each | has_attachments
  *
- * A ready job is an entry of a Redis stream. Redis gives each entry an id, which is unrelated to
- * the job's id, and contains the time at which the entry was added.
+ * The prefix has the lengths of the parts, the header has the job's options, and the body is its
+ * payload. Attachments are the job's saved step results and signals. job.lua and metadata.lua in
+ * scripts/includes read the same formats and explain each field.
  *
- * job.lua and metadata.lua in scripts/includes read the same formats and explain each field.
+ * While a job is ready or reserved, both strings are in an entry of a Redis stream. Redis cannot
+ * change an entry, so later changes are stored elsewhere. The caller collects them in an
+ * rds_stored_job, and jobq__redis_read_job applies them to what the metadata says:
+ *
+ *   since the entry was written                  field             effect on the metadata
+ *   Redis has delivered it                       deliveries        is added
+ *   the job has got its first attachment         has_attachments   sets the flag
+ *   someone has asked to cancel the job          cancel_request    replaces `cancel`
+ *   the job was "rescued" from a dead worker     rescue_counters   replaces two counters
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -19,9 +28,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Stream entries cannot be changed. When a job is rescued (taken from a worker whose lease has
- * expired), two 8-byte counters are therefore stored separately and override the metadata: crashes,
- * and stalls (deliveries that were lost before the job started). */
+/* 8 bytes each for `crashes` and `stalls`. A stall is a delivery lost before the job started. */
 enum { RESCUE_COUNTERS_SIZE = 16 };
 
 /* Offsets in the fixed-size prefix of an encoded job. */
@@ -40,9 +47,7 @@ enum {
  *
  *   bit 0     RDS_META_HAS_DETAIL: an error, result or history is stored separately
  *   bits 1-2  job->cancel * RDS_META_CANCEL_UNIT: a request to cancel the job
- *   bits 3-7  job->admission * RDS_META_ADMISSION_UNIT: how the job counts against limits
- *
- * The last byte says whether the job has attachments, which are stored steps and signals. */
+ *   bits 3-7  job->admission * RDS_META_ADMISSION_UNIT: how the job counts against limits */
 enum { META_FLAGS_AT = 0, META_NUMBERS_AT = 1, META_HAS_ATTACHMENTS_AT = RDS_META_SIZE - 1 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
@@ -219,11 +224,11 @@ static bool read_pushed_fields(const rds_stored_job *stored, bool omits_payload,
     return true;
 }
 
-/* Sets the record's times and counters. A job without metadata takes its times from its entry id.
+/* Sets the record's times and counters. A job without metadata takes its times from the id that
+ * Redis has given its stream entry, "milliseconds-sequence".
  *
- * Redis counts deliveries per stream entry, and a retried job gets a new entry. The total is thus
- * the count in the metadata, for the earlier entries, plus Redis's count. The same applies to the
- * fence, a second count of deliveries that is never reset and serves as a fencing token. */
+ * Each retry gets a new entry, whose deliveries Redis counts from 0. In a job's third attempt, the
+ * metadata thus says 2, and Redis says 1. `fence` counts deliveries too, but is never reset. */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t *const fields[] = {&record->counters.deliveries,     &record->fence,
@@ -266,8 +271,6 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_
     if (!read_pushed_fields(stored, omits_payload, out, record, &flags))
         return jobq__error_nomem();
 
-    /* The metadata knows only of attachments that are older than the stream entry. The script has
-     * looked for newer ones. */
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
     if (stored->meta.n == RDS_META_SIZE)
@@ -276,8 +279,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_
      * second is for jobs that a limit has let through. */
     record->priority = stored->stream % RDS_PRIORITIES;
 
-    /* What has happened since the stream entry was written is stored separately, and overrides its
-     * metadata: a request to cancel the job (JOBQ_CANCEL_* as a digit), and a rescue. */
+    /* The request is a JOBQ_CANCEL_* value, written as a digit. */
     if (stored->cancel_request.n == 1)
         record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {

@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the follow-up work ("tasks") that advance.c creates for chains, batches and graphs: pushing
- * the jobs that waited for a finished one, pushing callbacks, and deleting expired flows. updater.h
- * lists all types.
+ * Runs the follow-up work of flows, which are chains, batches and graphs of jobs, their "members".
+ * A "task" is one piece of that work: pushing the members that waited for a finished one, pushing a
+ * callback such as `catch`, or deleting an expired flow. updater.h lists all types.
  *
- * This work is unbounded, since one job may have thousands of dependents. A "round", which is one
- * transaction of a queue's background work, does as much as its commit has room for. It saves each
- * unfinished task in the payload (`subject`) of a timer, from which the next round resumes it.
+ * A member that waits is in no queue yet. Its job is in a stored record, its "node". Take a graph
+ * in which B waits for A, and C waits for both:
  *
- * `updater` is the state of the current round.
+ *     index  job in the node       dependents  unmet dependencies
+ *     0      none; A is running    1, 2
+ *     1      B                     2           1
+ *     2      C                                 2
  *
- * Example: in the chain A -> B, each job ("member") has a stored record, its "node". A's node lists
- * B as a dependent, and B's node holds the job B, which is in no queue yet. When A is done, a
- * NOTIFY task reads A's node, pushes the job in B's node, and deletes A's node.
+ * When A is done, advance.c adds a NOTIFY task for index 0. The task lowers B's count to 0 and C's
+ * to 1, pushes B, and deletes A's node. Callbacks wait in nodes too. The state and counters of the
+ * whole flow are in another record, its "summary" (format.h).
  *
- * Nodes are numbered by `index`. Callbacks such as `catch` have nodes too, from
- * JOBQ__FIRST_CALLBACK_INDEX on. The flow's state and counters are in its "summary" (format.h).
+ * Tasks run in a "round", one transaction of a queue's background work, whose state is `updater`. A
+ * round has a limited size, but A could have thousands of dependents. An unfinished task is
+ * therefore saved as the `subject` of a stored timer, from which the next round resumes it.
  */
 #include "orchestration/flows/tasks.h"
 
@@ -97,6 +100,7 @@ static bool enqueue_node(jobq__flow_updater *updater, jobq__loaded_flow *flow, i
         return false;
     if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH) /* `catch` is told what failed */
         node.push = jobq__failure_attach(updater->txn, &flow->summary.failure, push);
+    /* A round can change only its own queue, so the push is an event that can be forwarded. */
     jobq__updater_route_event(
         updater,
         &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
@@ -294,7 +298,8 @@ void jobq__tasks_run(jobq__flow_updater *updater)
 
         updater->tasks = NULL;
         updater->tasks_end = &updater->tasks;
-        /* One read fetches the lists of dependents, and another one the dependents. */
+        /* A prefetch only notes a key, and the next read gets all noted keys together. These loops
+         * thus read the nodes in two round trips: the finished members, then their dependents. */
         for (const jobq__task *task = first; task; task = task->next)
             if (task->type == JOBQ__TASK_NOTIFY)
                 jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));

@@ -13,8 +13,16 @@
  *     call      starts child jobs and waits for them
  *     commit    makes the earlier steps final, so that their undos never run
  *
- * Everything is stored in "attachments", key-value pairs that belong to the job. A suspended job
- * names one key that it awaits, and the store wakes the job when that key is written.
+ * Everything is stored in "attachments", key-value pairs that belong to the job. Most keys consist
+ * of a type, a name and a number. A job that has charged a card and now waits for the signal
+ * "approved" has these:
+ *
+ *     STEP "charge" 0      a record: done, with the function's result
+ *     UNDO "charge" 0      a record: the refund, which has not run
+ *     STEP "approved" 0    a record: waiting, with the time at which it times out
+ *
+ * A suspended job "awaits" one key, here SIGNAL "approved" 0. When the sender writes that key, the
+ * store wakes the job. The next run replays "charge", and moves the signal into the wait's record.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_RECORD_H
 #define JOBQ_ORCHESTRATION_STEPS_RECORD_H
@@ -48,9 +56,9 @@ enum {
     /* Keys that the sender of a signal writes. */
 
     JOBQ__KEY_SIGNAL = 'g', /* the signals of each name are numbered from 0, without gaps */
-    JOBQ__KEY_TOKEN = 't',  /* the number is an idempotency token, which prevents duplicates */
-    /* Numbers all signals of the job under the name "*". A job can await only one key, so a wait
-     * for any of several signals awaits the next of these. */
+    JOBQ__KEY_TOKEN = 't',  /* has the sender's token as its number, to detect a resent signal */
+    /* Every signal, whatever its name, also writes the next of ARRIVAL "*" 0, 1, 2 and so on. A job
+     * can await only one key, so a wait for "approved" or "rejected" awaits the next arrival. */
     JOBQ__KEY_ARRIVAL = 'a',
 
     /* Keys of a call. The name is the id of the batch of child jobs (flows/parent.h). */
@@ -78,7 +86,7 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING includes a function that waits for its next try */
-    int64_t position;      /* orders signals, and steps by their first start */
+    int64_t position;      /* sorts steps by their first start, and signals by their arrival */
     /* due_at_ms is when a sleep ends, a wait or call times out, or a function is tried again. */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;                   /* the function's result, or the signal's value */

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the schedules that the worker declares in its code. The first pass replaces what is
- * stored, so that a deployment takes effect at once. Later passes restore a schedule that is
- * missing, or whose stored definition no live worker declares.
+ * Stores the schedules that the application declares in its worker's code, in repeated passes over
+ * all of them. Suppose that a deployment moves the daily "report" from 6:00 to 7:00:
  *
- * The worker's loop calls jobq__declarations_store, which makes one pass over the schedules when it
- * is due.
+ * 1. A new worker's first pass overwrites the stored schedule, so 7:00 takes effect at once.
+ * 2. An old worker's later passes leave 7:00 alone, because a live worker declares it.
+ * 3. The deployment is rolled back, and the new worker exits. The old worker's next pass restores
+ *    6:00. It would also restore a schedule that is missing from the store.
+ *
+ * `scheduler` is the worker's loop that fetches and acknowledges jobs; its name has nothing to do
+ * with schedules. It keeps calling jobq__declarations_store, which makes a pass when one is due.
  */
 #include "worker/scheduler/declarations.h"
 
@@ -47,7 +51,8 @@ static bool store_schedule(jobq__scheduler *scheduler, size_t i)
                           rc == JOBQ_SCHEDULE_CREATED
                               ? "it was missing from the store"
                               : "no live worker declares the stored definition");
-    jobq__scheduler_request_fetch(scheduler); /* the next fetch reports the schedule's timer */
+    /* The reply to a fetch of jobs also tells the worker when the schedule is next due. */
+    jobq__scheduler_request_fetch(scheduler);
     return true;
 }
 

@@ -1,8 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""Finds and rolls back an open transaction, with one adapter for each database library.
+"""Finds and rolls back an open transaction, with one adapter, a Client, per database library.
 
-The worker uses these adapters to clean up the application's connections after a job
-(_transactions.py). A library is looked up in sys.modules and never imported.
+A worker runs many jobs on the application's connections, so no job may leave a transaction open.
+After a job, _transactions.py asks each connection's Client for its state():
+
+    state     example                                      what the worker does
+    IDLE      the job has committed                        nothing
+    UNKNOWN   mysqlclient, which does not tell             roll_back()
+    IMPLICIT  a SELECT on a SQLAlchemy session             roll_back()
+    EXPLICIT  the job has executed BEGIN, but no COMMIT    roll_back(), and the job fails
+
+A library is looked up in sys.modules and never imported.
 """
 from __future__ import annotations
 
@@ -22,15 +30,15 @@ class State(enum.IntEnum):
     """Whether a connection is in a transaction, and who began it."""
 
     IDLE = 0
-    UNKNOWN = 1  # the client cannot tell; a rollback does no harm if it is idle
-    IMPLICIT = 2  # the client began it: an ORM session, or autocommit is off
+    UNKNOWN = 1  # the library cannot tell; a rollback does no harm if it is idle
+    IMPLICIT = 2  # the library began it: an ORM session, or autocommit is off
     EXPLICIT = 3  # the application began it
 
 
 def _state(in_transaction: bool, autocommit: bool) -> State:
     if not in_transaction:
         return State.IDLE
-    # With autocommit, a client never begins a transaction, so the application must have.
+    # With autocommit, a library never begins a transaction, so the application must have.
     return State.EXPLICIT if autocommit else State.IMPLICIT
 
 
@@ -50,7 +58,7 @@ class Client:
         return self.db.rollback()
 
     def ping(self) -> None:
-        """Raises if the connection is lost, unless the client reconnects by itself."""
+        """Raises if the connection is lost, unless the library reconnects by itself."""
 
 
 class SqliteClient(Client):
@@ -239,7 +247,7 @@ class DjangoClient(Client):
         self.name = f'the Django database "{db.alias}"'
 
     def _driver(self) -> Client | None:
-        """Returns the client for the connection that Django wraps, or None if it is unknown."""
+        """Returns the Client for the connection that Django wraps, or None if it is unknown."""
         cls = client_class(self.db.connection)
         return cls(self.db.connection) if cls else None
 
@@ -264,7 +272,7 @@ class DjangoClient(Client):
             self.db.close()
 
 
-# (module, class in that module, our client for its instances)
+# (module, class in that module, the Client for its instances)
 _CLIENTS: list[tuple[str, str, type[Client]]] = [
     ("sqlite3", "Connection", SqliteClient),
     ("psycopg", "Connection", PsycopgClient),

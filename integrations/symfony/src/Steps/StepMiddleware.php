@@ -29,12 +29,16 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
  * Lets a message handler pause and continue later.
  *
  * With the service Steps, a handler can charge a card, sleep for a day and then ship an order. The result of each such
- * step is stored with the job. At the sleep, this middleware suspends the message: it returns to the store without
- * using a retry. A day later the handler runs again, and skips the stored steps. A handler that throws Throttled is
- * suspended in the same way.
+ * step is stored with the message's job. A step can also have an undo, such as a refund. If shipping fails for good,
+ * the handler runs three times, each time from the top:
  *
- * A step can have an undo, such as a refund. If the job fails for good or is cancelled, the message is suspended, and
- * later runs execute the undos. Only then does Messenger see the failure.
+ *     run  the handler                                    this middleware
+ *     1    charges, and stops at the sleep                returns the job to the store for a day
+ *     2    skips both stored steps, and fails to ship     returns the job to the store, for the undo
+ *     3    reaches the charge, whose undo runs instead    throws, so that Messenger only now sees a failure
+ *
+ * A job that stops in this way is "suspended", which uses no retry. No exception arrives here: the inner middleware
+ * SuspensionBoundary returns normally, and Job::isSuspended() is true. A cancelled job runs its undos in the same way.
  *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
@@ -92,8 +96,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
      * to the store, and stamps the envelope so that Messenger neither acknowledges nor retries it:
      *
      * - The job is suspended, because a step has to wait or undos have to run.
-     * - A handler has thrown Throttled.
-     * - The job had already failed, and ran only for its undos (`endsCancelled`; see startOrFinishUndoing()).
+     * - A handler has thrown Throttled, to be run again later.
+     * - The job was already dead, and ran only because cancelling it has started its undos.
      */
     private function handleOrSuspend(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
     {
@@ -117,6 +121,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             $this->logSuppressedError($job, $e, isOnlyThrottled: $throttled && count($errors) === 1);
         }
 
+        // These calls may suspend the job or throw. They differ only in the envelope that the exception would carry.
         if ($job->isSuspended()) {
             self::startOrFinishUndoing($afterHandlers, $stamp, $job);
         } elseif (!$throttled) {
@@ -170,12 +175,12 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     }
 
     /**
-     * Does nothing for most jobs. Otherwise:
+     * Acts on the state of the job's undos after a run. For most jobs, none of these cases applies:
      *
-     * - The handler has caught the failure of a step that must be undone: checkUndos() suspends the job.
-     * - All undos have run, or one has failed for good: this throws with $envelope, and Messenger does not retry.
-     * - All undos have run because someone has cancelled a job that had already failed (`wasDead`): Messenger must not
-     *   see a second failure. `endsCancelled` makes the caller return the job to the store, where it is dead again.
+     * - The handler has caught the failure of a step that has an undo. checkUndos() suspends the job to run that undo.
+     * - The last undo has run (JobUndone), or one has failed for good (UndoFailed). The message fails without a retry.
+     * - The last undo has run, but the job was dead before it was cancelled. Messenger has seen that failure already,
+     *   so this only sets `endsCancelled`. The caller then returns the job to the store, where it is dead again.
      */
     private static function startOrFinishUndoing(Envelope $envelope, JobStamp $stamp, Job $job): void
     {
