@@ -1,16 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * One "pass" of a cancellation or deletion by filter: it scans the matching jobs once, removes
- * those that it can, and counts the others. remove.c repeats passes until no job is left.
+ * One "pass" of a cancellation or deletion by filter. It scans the matching jobs once, and
+ * visit_job decides about each. Most go into pass->batch, which removes many per store call. Those
+ * that must stay are counted in pass->found, from which remove.c decides whether to repeat the
+ * pass.
  *
- * visit_job decides what happens to each job. Most go straight into the batch, which cancels or
- * deletes them. The main exceptions are:
+ * A reserved job cannot be deleted, and cancelling it only stores a request for its worker.
+ * However, the worker may merely have prefetched it, and may return it to the queue. A pass for
+ * ready jobs therefore visits the reserved ones too, and looks for each in the list of started jobs
+ * that its worker reports. For example, when ready jobs are deleted:
  *
- * - A reserved job, which a worker has fetched. It cannot be deleted, and cancelling it only stores
- *   a request for the worker. If the worker has merely prefetched it, it may yet return to its
- *   queue. Workers report within two seconds which jobs they have started.
- * - A job with "undos", functions that compensate its earlier work as in a saga. It is not deleted
- *   while they are pending, and not cancelled again while they run.
+ *     the job is                         counted as   remove.c then
+ *     ready, and is now deleted          changed      repeats the pass
+ *     reserved and in the list           (nothing)    ignores it
+ *     reserved and not in the list       held         waits; reports it as skipped after a timeout
+ *     the same, but the list is full     may_return   waits, but never reports it
+ *
+ * A job can also have "undos", functions that compensate its earlier work as in a saga. It is not
+ * deleted while they are pending, and not cancelled again while they run.
  */
 #include "api/admin/removal_pass.h"
 
@@ -53,8 +60,7 @@ static bool wants_reserved_deleted(const jobq__removal_pass *pass)
     return !is_cancel(pass) && selects_reserved(pass);
 }
 
-/* A running job is reported only if the operator has asked for its deletion. Otherwise it either
- * has its cancel request, or does not match, because the filter is for waiting jobs. */
+/* Counts a running job, to be reported as skipped, if the operator has asked to delete it. */
 static void count_running(jobq__removal_pass *pass, const jobq_record *job)
 {
     if (wants_reserved_deleted(pass)) {
@@ -63,12 +69,9 @@ static void count_running(jobq__removal_pass *pass, const jobq_record *job)
     }
 }
 
-/* Puts a reserved job into one of three counts, which tell remove.c what to do:
- *
- *   running     Its worker has started it. Do not wait for it.
- *   may_return  It probably needs nothing more, but its worker could return it to the queue
- *               unstarted. Wait for that, but do not report the job if the wait times out.
- *   held        It seems to be only prefetched. Wait for it, and report it after a timeout. */
+/* Applies the table at the top, with two additions. A job that already has its cancel request was
+ * not skipped, so it is never `held`. If the filter selects reserved jobs for deletion, each must
+ * be reported, so none is `may_return`. */
 static void count_reserved(jobq__removal_pass *pass, const jobq_record *job)
 {
     const jobq_worker_info *worker = jobq__workers_find(pass->workers, job->reserved_by);
@@ -85,7 +88,7 @@ static void count_reserved(jobq__removal_pass *pass, const jobq_record *job)
 }
 
 /* If the action cancels reserved jobs, the job gets a cancel request, once. In all other cases it
- * is only counted. A scan for waiting jobs also gets here, to find the prefetched ones. */
+ * is only counted. */
 static int visit_reserved(jobq__removal_pass *pass, const jobq_record *job)
 {
     int rc;

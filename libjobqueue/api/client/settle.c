@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ends the attempt of a job that the application has taken with jobq_queue_reserve, to run it
- * without jobqueue's worker. jobq__reservation_settle does so in three stages:
+ * Ends the attempt of a job that the application has taken with jobq_queue_reserve, as Laravel's
+ * queue:work does. jobq__reservation_settle, at the end, goes through three stages:
  *
  * 1. The application reports an "outcome", such as failed.
  * 2. The retry policy turns it into a "disposition", such as a retry in 10 s.
  * 3. A "settlement" writes the disposition to the store.
  *
- * The stages are also used separately, for a job that is fetched but never reaches the application,
- * such as an expired one. Their parameter `worker` is the worker id under which the store has
- * reserved the job.
+ * `res`, the reservation, holds the job and its lease. In the store only workers have leases, so
+ * each reservation needs a worker record. The queue handle keeps a spare one, here W, for reuse:
  *
- * settlement->result is the store's status code for the job. The handler's return value is encoded
- * in the buffer res->result, and sent as settlement->stored_result.
+ *                                     queue->spare_worker   res->worker_id
+ *     the job is fetched as W         W                     ""
+ *     the application receives it     none                  W
+ *     the job is settled              W                     ""
+ *
+ * An expired job, for example, never reaches the application. undelivered.c settles it with the
+ * functions of stages 2 and 3, which therefore take W as their parameter `worker`.
  */
 #include "api/client/settle.h"
 
@@ -28,8 +32,6 @@
 #include "util/fork.h"
 #include "util/rng.h"
 
-/* A reservation gets a worker id of its own when its job is handed to the application, and keeps it
- * until the job is settled. */
 static bool is_held_by_application(const jobq__reservation *res)
 {
     return res->worker_id[0] != '\0';
@@ -268,8 +270,7 @@ static int store_settlement(jobq__reservation *res, jobq_settlement *settlement,
     return rc;
 }
 
-/* Each reservation is registered in the store as a worker. This hands that record back to the queue
- * handle, so that the next reservation need not register a new one. */
+/* Saves the next reservation from registering a new worker record. */
 static void keep_worker_record_as_spare(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;

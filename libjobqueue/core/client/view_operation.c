@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins and ends an operation of a view. A view is the queue handle that using() returns, which
- * writes through the application's own database connection (view.c).
+ * Begins and ends an operation, such as a push, on the application's own database connection.
  *
- * If that connection led to another database than the store's, no worker would find the jobs. An
- * operation therefore begins by comparing the two. The store's own connection belongs to the view's
- * parent, the ordinary handle from which it was created.
+ * In `$queue->using($pdo)->push(...)`, using() returns a "view" that writes through $pdo (view.c).
+ * $queue is the view's "parent", and has a connection of its own to the store. If $pdo led to
+ * another database, no worker would find the job, so the operation first compares the two:
  *
- * - A database server reports an id. That costs a round trip, so a match is remembered.
- * - On SQLite (has_single_writer and store->file are set), the files are compared every time. The
- *   operation also runs inside a savepoint, takes the write lock and creates a missing schema.
+ *                        database server               SQLite (has_single_writer, store->file)
+ *     jobq__view_begin   compares the databases' ids,  compares the files, sets a savepoint, takes
+ *                        unless $pdo passed before     the write lock, creates a missing schema
+ *     the caller         inserts the job               inserts the job
+ *     jobq__view_end                                   rolls back to the savepoint after an error,
+ *                                                      and releases it
+ *
+ * op->error keeps the first error, after which jobq__view_run does nothing. The statements
+ * therefore need no checks in between, and jobq__view_end returns that error.
  */
 #include "core/client/view_operation.h"
 
@@ -35,8 +40,8 @@ static void disconnect_unless_was_open(jobq__store *store, bool was_open)
     jobq__error_restore(&saved);
 }
 
-/* Writes keys on the store's own connection, so that they do not stay locked until the application
- * commits. */
+/* Writes key-value records that all producers share, such as the list of queues with batches. On
+ * the application's connection, they would stay locked until its commit. */
 int jobq__view_commit_through_parent(const jobq__view_connection *connection,
                                      jobq_kv_commit *commit)
 {
@@ -74,8 +79,8 @@ static bool verify_server_database(jobq__view_op *op, int64_t id, int64_t versio
     return id == store->database.id;
 }
 
-/* The parent caches the ids of the connections that have passed the check, so that later views
- * can skip it. Returns the place for this view's id in that hash table. */
+/* Each using($pdo) creates a new view, but with the same connection->id. The parent has a hash
+ * table of the connections that have passed the check. Returns this one's slot. */
 static uint64_t *connection_cache_slot(const jobq__view_connection *connection)
 {
     return &connection->parent->checked_connections[connection->id % JOBQ__CHECKED_CONNECTIONS];
@@ -177,8 +182,8 @@ void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
 }
 
 /* Like jobq__view_begin, but checks the database even if the connection has passed before. The
- * application may have switched databases since, as with MySQL's USE. Operations that write keys or
- * messages need this. A push does not, because its statement includes the check. */
+ * application may have switched databases since, as with MySQL's USE. Storing a batch or a signal
+ * needs this. A push does not, because its statement includes the check. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection)
 {
     set_same_database(connection, false);

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The outcome of a run says what has happened, such as "timed out". The disposition says what
- * happens to the job next, such as "retry in 10 s". jobq__retry_decide (retry.h) derives one from
- * the other, and the caller writes it to the store.
+ * A "disposition" says what happens to a job after a run. jobq__retry_decide (retry.h) derives it
+ * from the run's reported "outcome", and the caller writes it to the store. Where the outcome is
+ * misleading, a "cause" corrects what the operator sees:
  *
- * A handler can be divided into steps, such as "charge". If its job fails for good, further runs
- * call the steps' "undos", such as a refund.
+ *     what happened                       outcome             cause             disposition
+ *     the handler returned                DONE                AS_REPORTED       DONE
+ *     it threw, with tries left           FAILED              AS_REPORTED       RETRY in 10 s
+ *     the last try crashed, and Laravel   FAILED_BY_HANDLER   EARLIER_ATTEMPT   DEAD as "crashed"
+ *     now reports "too many attempts"
+ *
+ * A handler can be divided into steps, such as "charge", each with an "undo", such as a refund. If
+ * such a job gives up or is cancelled, DEAD becomes a RETRY whose run calls the undos.
  */
 #ifndef JOBQ_CORE_JOB_DISPOSITION_H
 #define JOBQ_CORE_JOB_DISPOSITION_H
@@ -15,19 +21,19 @@
 #include "core/job/policy.h"
 #include "core/job/reason.h"
 
-/* What really ended an attempt. For example, Laravel reports "too many attempts" for a job whose
- * last try has crashed, but the dead job should show the crash (cause.c). */
+/* What really ended a run (cause.c). */
 enum {
     JOBQ__CAUSE_AS_REPORTED,    /* what the outcome says */
     JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
     JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
 };
 
-/* What is known about the end of a run besides its outcome. `gives_up` and `began_step` are for
- * deciding whether the job's steps are undone. */
+/* What is known about the end of a run besides its outcome. */
 typedef struct {
-    uint8_t kind;    /* JOBQ__CAUSE_* */
-    uint8_t reason;  /* overrides the JOBQ__REASON_* if the handler fails the job; 0 = none */
+    uint8_t kind;   /* JOBQ__CAUSE_* */
+    uint8_t reason; /* the JOBQ__REASON_* to show if the handler fails the job; 0 = the usual */
+
+    /* For deciding whether to run the undos: */
     bool gives_up;   /* the handler has called fail(), or not caught a step's failure */
     bool began_step; /* this run has begun a step; never set in a run for undos */
 } jobq__cause;
@@ -90,8 +96,8 @@ static inline void jobq__disposition_set_done(const jobq__policy *policy, jobq__
 /* Makes the job dead for a JOBQ__REASON_*, and sets how long it is kept. */
 void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__disposition *out);
 
-/* Returns how long to keep a job that is cancelled while it waits, and so has no policy from a
- * worker. That is keep_dead_ms (0 = forever), or longer if tracking or deduplication needs it. */
+/* Returns keep_ms for a job that is cancelled while it waits. That is keep_dead_ms (0 = forever),
+ * or longer if the producer has asked to read the job's result or to deduplicate its id. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
 
 /* Whether a run adds an entry to the job's history. The settlement is the store write that carries

@@ -1,16 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
  * Blocks an idle worker until one of its queues may have work, or a client until a job has ended.
- * wait_loop() alternates between two things:
  *
- * - A check queries the store, and registers the connection for notifications (wait_check.c).
- * - A sleep lasts until a notification arrives or a timer expires (wait_sleep.c). Behind a
- *   connection pooler there are no notifications (store->listening is false), so the checks repeat
- *   at growing intervals.
+ * A push normally sends NOTIFY only if a connection is "registered" for its queue in the table
+ * `listener`. A worker for the queue "mail" therefore goes through these steps, of which
+ * wait_loop() runs the last two:
  *
- * A pause, restart or cancel request, called a "control" change, also ends a worker's wait. Between
- * two waits, a worker makes an "exchange", the call that reserves jobs. A worker with very many
- * queues passes them as a "watch" (watch.c).
+ * 1. Its "exchange", the call that reserves jobs, finds none.
+ * 2. It "checks": one query registers it for "mail" and looks for work again (wait_check.c). The
+ *    registration also serves later waits.
+ * 3. It sleeps (wait_sleep.c) until one of these happens:
+ *
+ *        a push is announced, or work is due (due_us)      return JOBQ_WAIT_JOBS
+ *        the caller's timeout expires (timeout_at_us)      return JOBQ_WAIT_TIMEOUT
+ *        the caller's wake_fd becomes readable             return JOBQ_WAIT_WOKEN
+ *        the next check is due (next_check_us)             go to step 2
+ *        a pause, restart or cancel request is announced   go to step 2
+ *
+ * Such a request increments the store's "control version". A check returns JOBQ_WAIT_CONTROL if
+ * that differs from the version that the caller has passed.
+ *
+ * Behind a connection pooler, there are no notifications and store->listening is false. The checks
+ * then repeat at growing intervals.
  */
 #include "driver/pgsql/wait.h"
 
@@ -121,7 +132,7 @@ static int back_off_from_locked_job(pgsql_store *store, const pgsql_wait *wait,
 
     store->wakeup_count = 0; /* cancels the timers for jobs that notifications have announced */
     if (wait->params->watch)
-        wait->params->watch->is_due = false; /* the check's result will be out of date */
+        wait->params->watch->is_due = false; /* forget that the check has found work */
     do
         sleep_result = jobq__pgsql_sleep(store, wait, &timers);
     while (sleep_result == PG_SLEEP_CHECK);
@@ -143,13 +154,13 @@ static int end_wait_with_jobs(pgsql_store *store, const pgsql_wait *wait, int64_
 static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout_at_us)
 {
     const bool was_notified = jobq__pgsql_drain_earlier_notifications(store, wait);
-    const jobq_watch *watch = wait->params->watch;
+    const jobq_watch *watch = wait->params->watch; /* see watch_placeholder_queue */
     pgsql_timers timers = {.timeout_at_us = timeout_at_us};
     check_schedule schedule = {0};
     int check_result = 0; /* 0 until a check returns a JOBQ_WAIT_* value or an error */
 
     if (!was_notified && can_skip_first_check(store, wait))
-        timers.due_us = store->empty_queues.until_us;
+        timers.due_us = store->empty_queues.until_us; /* as the exchange has reported */
     else
         check_result = jobq__pgsql_check_store(store, wait, &timers.due_us);
 
@@ -161,7 +172,6 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
             timers.due_us = jobq__min(timers.due_us, watch->timer_ms * 1000);
         timers.next_check_us = schedule_check(store, wait, &schedule);
         sleep_result = jobq__pgsql_sleep(store, wait, &timers);
-        /* After PG_SLEEP_CONTROL, the check reads the new control version. */
         if (sleep_result != PG_SLEEP_CHECK && sleep_result != PG_SLEEP_CONTROL)
             return to_wait_result(sleep_result);
         check_result = jobq__pgsql_check_store(store, wait, &timers.due_us);
@@ -205,8 +215,9 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     return jobq__pgsql_leave(store, rc);
 }
 
-/* A watch stays registered while its worker is busy. To say that it is idle, the worker registers
- * for this placeholder queue, which turns on the notifications for all queues of its watch. */
+/* A worker with very many queues passes them as a "watch" (watch.c). Registering them all is slow,
+ * so they stay registered while the worker is busy. They cause notifications only while it is also
+ * registered for this placeholder. */
 static const jobq_slice watch_placeholder_queue = {"", 0};
 
 /* Returns a JOBQ_WAIT_* value or an error. */

@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a queue's journal, a log of job events. Workers read it to apply
- * concurrency and rate limits and to advance batches and chains, and then delete what they have
- * processed. scripts/includes/journal.lua writes it. It has two parts:
+ * Encodes and decodes a queue's journal, which tells workers what has happened to its jobs, so that
+ * they can apply limits and advance batches and chains. The scripts that change jobs write it. A
+ * worker reads it with kv_read.lua, and removes what it has processed with kv_commit.lua.
  *
- *   entries   events in the Redis stream :journal; an entry's `position` is its stream id
- *   arrivals  for each group (jobs with the same limits), how many have newly begun to wait
+ * The journal has two parts, both of which are decoded to jobq_journal_entry:
  *
- * An encoded entry has five single bytes, `count` (4 bytes), `mark` (8) and four strings, each
- * preceded by its length. This file only copies the fields; jobq_journal_entry in
- * driver/interface/ says what they mean.
+ * - Entries, such as "job 7 is done", are in the stream :journal, and are deleted by stream id.
+ * - Arrivals count the jobs of each group, such as a customer, that have begun to wait for a limit.
+ *   If a worker reads acme = 3 and two more jobs arrive, its commit subtracts 3 and leaves 2.
+ *
+ * An entry is one binary string. driver/interface/journal.h says which kinds use which fields.
+ *
+ *     offset
+ *     0    kind
+ *     1    old_admission, new_admission   how the job counted against limits, before and after
+ *     3    event, reason                  for example that the job is dead, and why
+ *     5    count, mark                    4 and 8 bytes, for correcting a group's number of jobs
+ *     17   group, id, header, data        strings, each after its length
  */
 #include <jobqueue/sys/array.h>
 
@@ -124,7 +132,7 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
     return rc;
 }
 
-/* Adds the processed entries and arrivals to the arguments of kv_commit.lua, which deletes them.
+/* Adds the processed entries and arrivals to the arguments of kv_commit.lua, which removes them.
  * Each list starts with its number of arguments. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit)
 {

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers, in process memory, the workers that use this store handle and the queues that they
- * have reserved jobs from.
+ * Remembers, in process memory, in which queues the workers of this store handle have leases.
  *
  * A worker keeps its jobs only while it renews its lease, and in Redis it has a separate lease in
- * each queue. Renewals and maintenance must therefore know which queues to visit. Redis has a list
- * of them for each worker. The "tracked" queues here are a copy, which saves reading that list
- * every time.
+ * each queue. After worker W has reserved jobs from "mail" and "video", a renewal must visit both.
+ * Redis lists them in the set :worker_queues:W. To save reading that set at every renewal and
+ * writing it at every fetch, store->local has:
+ *
+ *     queues    mail, video              the "tracked" queues, one list for all workers
+ *     workers   W: knows_all_queues      W's set has been read into that list
+ *                  stored_queue_count 2  the list's length when it was last written to W's set
+ *
+ * If W now fetches from "sms", the list has 3 queues instead of 2, so it is written again. For a
+ * worker that has been evicted from `workers`, the set is read and written anew.
  */
 #include <string.h>
 
@@ -74,12 +80,12 @@ void jobq__redis_untrack_queue(rds_store *store, size_t index)
     jobq__free((void *)local->queues.names[index].p);
     local->queues.names[index] = local->queues.names[--local->queues.count];
 
-    /* While this flag is set, a fetch from the same queues as the last time assumes that they are
-     * all tracked. The next fetch must track its queues again. */
+    /* A fetch skips tracking its queues if it reuses the previous fetch's choice of a stream to
+     * read. Make it choose again. */
     store->direct.is_chosen = false;
 
-    /* The copy may now differ from a worker's list in Redis. Make each worker read that list again
-     * (knows_all_queues) and write it again (stored_queue_count). */
+    /* Another worker may still need this queue, and an equal length no longer proves that the list
+     * is unchanged. */
     for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++) {
         local->workers[i].knows_all_queues = false;
         local->workers[i].stored_queue_count = 0;

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which group of jobs (such as a customer's) is served next, by stride scheduling.
+ * Decides which group of jobs, such as a customer's, is served next, by stride scheduling. To serve
+ * a group is to make one of its waiting jobs ready, or "admit" it.
  *
- * Each group has a "turn", the virtual time at which it is served next. The group with the
- * earliest turn has one waiting job "admitted" (made ready). Its turn then advances by its
- * stride, which is inversely proportional to its weight. Groups with the weights 2 and 1 thus
- * get two jobs and one job out of every three.
+ * Each group has a number, its "turn". The group with the lowest turn is served, and its turn then
+ * grows by its stride, which is inversely proportional to its weight. The queue's "clock" is the
+ * highest turn served so far. With strides of 10 and 20, Alice gets twice as many jobs as Bob:
  *
- * A scheduler is a min-heap of groups by turn. It lasts for one transaction, called a "round",
- * in which fairness.c admits the jobs.
+ *     Alice's turn   Bob's turn   served                    clock
+ *     10             20           Alice                     10
+ *     20             20           Alice (names break ties)  20
+ *     30             20           Bob                       20
+ *     30             40           Alice                     30
+ *
+ * The turns are stored, with an index of the "runnable" groups, those that may run a job. One
+ * transaction, a "round", loads the first page of that index and serves the groups from a min-heap.
+ * If the page ends at turn 70, the round must stop there, because a group that it has not loaded
+ * may have turn 71.
  */
 #include "orchestration/limits/stride.h"
 
@@ -23,17 +31,15 @@ static int64_t stride(const jobq__group_state *group)
     return BASE_STRIDE / group->usage.rule.weight;
 }
 
-/* Keeps a group from saving up turns while it cannot run. `clock` is the latest turn that the queue
- * has served. A group that stopped at turn 10 while the others went on to 500 would have the queue
- * to itself, so it resumes at 500.
+/* Keeps a group from saving up turns while it cannot run. If Bob stopped at turn 40 and the clock
+ * is now 500, he would have the queue to himself, so he resumes at 500.
  *
- * A new group starts one stride later, because a stream of short-lived groups could otherwise stop
- * the clock and starve the others. */
+ * A new group starts one stride after the clock, because a stream of short-lived groups could
+ * otherwise stop the clock and starve the others. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
-    const bool is_new = !group->was_active; /* the store had no state for it */
-    /* runnable_turn is its position in the stored index of runnable groups, or 0 if it has none. */
-    const bool was_runnable = group->runnable_turn != 0;
+    const bool is_new = !group->was_active;              /* the store had no state for it */
+    const bool was_runnable = group->runnable_turn != 0; /* it was in the index */
 
     if (is_new)
         group->turn = clock + stride(group);
@@ -48,7 +54,7 @@ void jobq__turn_refund(jobq__group_state *group)
         group->turn -= stride(group);
 }
 
-/* This must match the order of the stored indexes from which the groups were loaded. */
+/* A "place" in line is a turn and a group's name. The stored indexes must have the same order. */
 static bool is_before(jobq__place a, jobq__place b)
 {
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
@@ -56,25 +62,23 @@ static bool is_before(jobq__place a, jobq__place b)
 
 /* ---- a group's place in line ----------------------------------------------------------------- */
 
-/* A limit can be restricted to the jobs with a certain name, tag or argument, its "selector".
- * With a limit on the name "export", a customer's exports wait in a list of their own, a "lane"
- * (lanes.h), so that they do not hold up the customer's other jobs. Those stay in the lane `base`,
- * which is the head of the group's list of lanes.
+/* A group's place normally has the group's own turn. The exception comes from limits on a
+ * "selector": a job name, tag or argument. If only two exports may run at once, Alice's exports
+ * wait in a separate "lane", so that her mails can pass them (lanes.h):
  *
- * jobq__selectors_room returns how many more jobs the limits of a lane allow. */
+ * 1. At Alice's turn 10, the export limit is full. Her export lane keeps that turn (lane->turn),
+ *    and what it waits for (stored_condition).
+ * 2. Her mails, in the lane `base`, advance her own turn to 50.
+ * 3. An export ends. Alice now competes with turn 10, because her exports could otherwise starve.
+ * 4. She is served, and lane->turn returns to 0. */
 
-/* Whether the lane was waiting and can now run. A waiting lane remembers the turn at which its wait
- * began (lane->turn, otherwise 0), and the limits or priority that held it back
- * (stored_condition). */
+/* Whether the lane is at step 3: its limits have room, and its priority is high enough. */
 static bool has_finished_waiting(const jobq__stride_scheduler *self, const jobq__lane *lane)
 {
     return lane->turn > 0 &&
            jobq__condition_holds(&self->queue->lanes, lane->stored_condition, self->min_priority);
 }
 
-/* Returns the group's place in the serving order. Suppose that a customer's exports began to wait
- * for their limit at turn 10, and its other jobs have since advanced its turn to 50. When the limit
- * has room again, the group competes with turn 10. Otherwise its exports could starve. */
 static jobq__place find_place(const jobq__stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__place place = {group->turn, group->name};
@@ -85,9 +89,9 @@ static jobq__place find_place(const jobq__stride_scheduler *self, const jobq__gr
     return place;
 }
 
-/* Whether serving `place` could overtake a lane that this round has not loaded. The lanes that wait
- * for the same limits are stored in a "wait list", sorted by place, of which the round has read one
- * page. An unread lane may come first if that page ends before `place` and the limits have room. */
+/* Whether serving `place` could overtake a lane that this round has not loaded. The export lanes of
+ * all groups have an index of their own, a "wait list", of which the round has also read only one
+ * page. An unread lane may come first if that page ends before `place` and the limit has room. */
 static bool may_overtake_wait_list(const jobq__stride_scheduler *self, jobq__place place)
 {
     for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
@@ -104,8 +108,7 @@ static bool may_overtake_wait_list(const jobq__stride_scheduler *self, jobq__pla
     return false;
 }
 
-/* Charges a group for one admission: advances the clock and the group's turn, and clears the
- * earlier turns that its lanes had kept (see find_place). */
+/* Advances the clock and the group's turn for one admitted job, and performs step 4. */
 void jobq__stride_charge(const jobq__stride_scheduler *self, const jobq__eligible_group *group)
 {
     jobq__group_state *state = group->state;

@@ -1,16 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the keys under which a flow (a chain, batch or graph of jobs, its "members") is stored.
- * The first byte of a key, JOBQ__KEY_*, says what kind of record it has:
+ * Builds the keys of a flow's records in its queue's sorted key-value map. A flow is a chain, batch
+ * or graph of jobs, its "members". The parameter `flow` is its id: "flow~" and a UUID.
  *
- *     FLOW, inverted UUID                the "summary": the flow's state and counters
- *     DAMAGED_FLOW, id                   a marker
- *     UNFINISHED_FLOW, id                a marker
- *     FLOW_DATA, UUID, kind [, member]   all other records; keys.h lists the kinds
+ * A flow with the UUID U can have these keys. FLOW, NODE and so on are one byte each.
  *
- * `flow` is the flow's id, which consists of a prefix and the UUID. The transaction `txn` owns
- * the returned keys. jobq__txn_encoder empties its scratch buffer, and jobq__txn_encoded copies
- * it.
+ *     FLOW, U inverted                      the "summary": the flow's state and counters
+ *     DAMAGED_FLOW, flow~U                  which of its records is damaged
+ *     UNFINISHED_FLOW, flow~U               exists until it has finished
+ *     FLOW_DATA, U, NODE, 2                 the job of member 2, which waits for other members
+ *     FLOW_DATA, U, UNMET_DEPENDENCIES, 2   for how many it still waits
+ *     FLOW_DATA, U, DEAD_JOB, a job's id    exists while that job is dead
+ *     FLOW_DATA, U, CHILD_FAILURE, 2        member 2's error, for a job that awaits the flow
+ *     FLOW_DATA, U, PARENT                  the name, tags and arguments of that awaiting job
+ *     FLOW_DATA, U, FIRST_FAILURE           the same of the first member that has failed
+ *     FLOW_DATA, U, RESULT, "resize"        the result of the member with the label "resize"
+ *     FLOW_DATA, U, OUTLINE, 0              page 0 of the list of members, for display
+ *
+ * The transaction `txn` owns the returned keys.
  */
 #include "orchestration/flows/format/keys.h"
 
@@ -39,8 +46,7 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
     return strspn(out + JOBQ__FLOW_PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
 }
 
-/* The next two keys mark a flow that has a damaged record, and one that has not finished. They let
- * `jobqueue doctor` find problems without reading every flow. */
+/* The next two keys let `jobqueue doctor` find problems without reading every flow. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
@@ -58,6 +64,7 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
                          jobq__slice(jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH));
 }
 
+/* Starts a key in the transaction's scratch buffer. jobq__txn_encoded then returns a copy. */
 static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -108,7 +115,7 @@ jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_encoded(txn);
 }
 
-/* Results are stored by label. If `custom_label` is NULL, the default label of `index` is used. */
+/* If the application gave the member no label, one is derived from its index, such as "2". */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
                                    int64_t index)
 {

@@ -1,27 +1,34 @@
 -- SPDX-License-Identifier: MIT
 --
--- Ends a "round", one run of a queue's coordinator, by storing its decisions atomically. The
--- coordinator is the code that applies concurrency and rate limits, fires schedules, and advances
--- chains and batches.
+-- Stores the decisions of a queue's coordinator atomically. The coordinator is the code in each
+-- worker that applies limits, fires schedules, and advances chains and batches. Its state is in the
+-- key-value table `kv`. Its input is the table `journal`, whose entries are job events and
+-- "messages", requests such as "cancel this batch".
 --
--- For example, a round has read the event "a job of customer 42 has ended" with kv_read(). Its
--- commit then:
--- - writes the customer's new counters to the key-value table `kv`;
--- - deletes the event from the table `journal`;
--- - admits the customer's next job, that is, moves it from `blocked` to `ready`;
--- - releases the "claim", the expiring lock that kv_read() took in the table `coordinator`.
+-- One run of the coordinator is a "round". With a limit of one running job per customer:
 --
--- Scans of `kv` and `blocked` skip "gaps", ranges that are recorded as empty. A commit must shrink
--- a gap that has received a row (key_gaps.sql, blocked_gaps.sql).
+--     kv_read()     takes the queue's "claim", an expiring lock in the table `coordinator`,
+--                   and returns the entry "a job of customer 42 has ended"
+--     the worker    decides that the customer's next job may run
+--     kv_commit()   1. checks that the round still has the claim
+--                   2. writes the customer's counters to `kv`, and deletes the entry
+--                   3. "admits" the next job: moves it from the table `blocked` to `ready`
+--                   4. releases the claim
+--                   5. wakes a worker for the job
+--
+-- Deleted rows slow down scans of `kv` and `blocked` until vacuum removes them. Ranges without live
+-- rows are therefore recorded as "gaps", which scans skip (key_gaps.sql, blocked_gaps.sql). A gap
+-- would hide a new row inside it, so it must then shrink.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- own_claim is the token that the round gave kv_read(). Producers also call this function, with an
--- own_claim of 0, to add keys, messages and jobs.
+-- own_claim is the token that the round gave kv_read(). It is 0 outside a round, for example when a
+-- producer stores the keys and jobs of a new batch.
 --
--- Returns the rows of push_items() about the pushed jobs, and then a row with only `summary`. After
--- success, that is [0, the time, flags, due_at, claimed_until], as in queue_status(). Otherwise
--- nothing has changed, and it is [the code from check_commit(), the time].
+-- Returns the rows of push_items() about the pushed jobs, and then a row with only `summary`:
+--
+--     [0, now_ms, flags, due_at, claimed_until]   committed; the last three are from queue_status()
+--     [the code from check_commit(), now_ms]      nothing has changed
 CREATE OR REPLACE FUNCTION @.kv_commit(
     -- new_wake_at is when the next round is due, or 0 for never. new_flags (JOBQ_QUEUE_*) tell
     -- workers, for example, that the queue has a limit.
@@ -88,7 +95,8 @@ BEGIN
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
         state.gap_ends := @.shrink_key_gaps(state, keys, new_values);
     END IF;
-    -- ARRIVAL events say where rows were added to `blocked`, so use them before they are deleted.
+    -- An ARRIVAL entry says where a row was added to `blocked`. Shrink the gap there before the
+    -- entry is deleted.
     IF {JOURNAL_ARRIVAL} = ANY (entry_kinds) OR admit_groups <> '{}' THEN
         PERFORM @.shrink_blocked_gaps(state);
     END IF;
@@ -184,7 +192,7 @@ END $$;
 -- Does the three plain writes of kv_commit():
 -- - Sets keys[i] to new_values[i], or deletes the key if that is NULL.
 -- - Deletes the processed journal entries, each identified by its kind, txid and seq.
--- - Appends messages, such as "cancel this flow", to the journal.
+-- - Appends the messages to the journal.
 CREATE OR REPLACE FUNCTION @.write_keys_and_journal(
     queue_name text, keys bytea[], new_values bytea[],
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]
@@ -240,9 +248,11 @@ CREATE OR REPLACE FUNCTION @.release_claim(
     INOUT state @.coordinator, new_wake_at bigint, new_flags bigint, wrote_nothing boolean
 ) LANGUAGE plpgsql AS $$
 BEGIN
-    -- A commit that only releases the claim need not wait for the disk, unless there are
-    -- synchronous standbys. The client may be retrying after a lost reply, and have found its
-    -- change already made. It must not report success before the standbys have that change.
+    -- A commit that only releases the claim need not wait for the disk. With synchronous standbys
+    -- it must still wait, because of this case:
+    -- 1. A client commits a change, and loses the reply before the standbys have the change.
+    -- 2. It tries again, finds the change already made, and so writes nothing.
+    -- 3. It reports success, although a failover could still undo the change.
     IF wrote_nothing
         AND new_wake_at = state.wake_at
         AND new_flags = state.flags
@@ -250,7 +260,7 @@ BEGIN
     THEN
         SET LOCAL synchronous_commit = off;
     END IF;
-    -- Let the next scan of the journal start after the events that are now deleted.
+    -- Let the next scan of the journal start after the entries that are now deleted.
     state := @.raise_floor(state);
     state.claim := 0;
     state.claimed_until := 0;

@@ -1,13 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and leases. If a lease expires, maintenance rescues the worker's jobs, that is,
--- makes them ready again. A reservation is identified by the job's primary key (seq) and a random
--- number (nonce).
+-- Renews, lists and deletes the records of workers. A worker has one lease, which covers all the
+-- jobs that it has reserved. Here, the worker "web1" runs job 70 and has prefetched job 71:
+--
+--     table `worker`     key 3, id "web1", lease_expires_at 10:00:30, running_seq [70]
+--     table `reserved`   seq 70, worker 3
+--                        seq 71, worker 3
+--
+-- Unless it renews the lease by 10:00:30, maintenance "rescues" both jobs: it makes them ready
+-- again, and counts a crash for job 70. `seq` is a job's primary key. Each reservation also has a
+-- random `nonce`, which tells it apart from a later reservation of the same job.
 --
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- The heartbeat: extends a worker's lease, and creates its record if necessary. The running_*
--- arrays list the jobs that it has started, which count as crashed if the lease expires. The new_*
+-- The heartbeat: extends a worker's lease, and creates its record if necessary. The new_*
 -- parameters describe the worker, and are all ignored if new_host is NULL.
 --
 -- was_rescued says that the worker has lost jobs since its last renewal. control_version is a
@@ -85,8 +91,9 @@ BEGIN
     END IF;
 END $$;
 
--- Deletes a worker's record unless it still has jobs, and ends its notifications. A worker with
--- many queues has registered those under the bitwise complement of its listener_key.
+-- Deletes a worker's record unless it still has jobs. Also deletes its connection's rows in
+-- `listener`, which ask for a NOTIFY when a queue gets a job. A worker with very many queues keeps
+-- such rows under the bitwise complement of listener_key too (watch.sql).
 CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN

@@ -1,7 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes a job's metadata, the part of it that changes between attempts. Numbers are
--- little-endian integers of 8 bytes.
+-- Encodes and decodes a job's metadata, the part of it that changes between attempts.
+--
+-- A ready or reserved job is an entry of a Redis stream. Entries cannot be changed, so their
+-- metadata dates from when they were added, and decode_meta() adds the deliveries that Redis has
+-- counted since. A new ready job needs no metadata, because its entry id contains the time:
+--
+--                            stored deliveries   Redis's count   decoded deliveries
+--   pushed, then reserved    no metadata ('')    1               1
+--   retried as a new entry   1                   0               1
+--   reserved again           1                   1               2
+--
+-- Numbers are little-endian integers of 8 bytes.
 --
 --   bytes
 --   1       flags            bit 0: has_detail, the job has an error, history or result
@@ -22,8 +32,6 @@
 --
 -- Lua 5.1 has no bitwise operators, so a part of the flags is shifted by multiplying or dividing by
 -- its RDS_META_*_UNIT.
---
--- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
 --- @include "includes/base"
 
@@ -123,9 +131,9 @@ local function reset_attempts(meta, now, available_at)
     meta.available_at = available_at
 end
 
--- Overwrites the crash and stall counts in `meta` with a value of the hash :rescued (8 bytes each).
--- They are stored there when a lease expires, because the job keeps its stream entry, which cannot
--- be changed. An expiry counts as a stall if the job had not started, and otherwise as a crash.
+-- When a lease expires, the job keeps its stream entry, so its new crash and stall counts go into
+-- the hash :rescued (8 bytes each). This copies them to `meta`. An expiry counts as a crash if the
+-- job had started, and otherwise as a stall.
 local function merge_rescue_counters(meta, rescue_counters)
     local crashes = rescue_counters:sub(1, 8)
     local stalls = rescue_counters:sub(9)
