@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
  * Splits a job's payload into its top-level entries, so that edit.c can replace some values and
- * join the entries again. Keys and values stay encoded as MessagePack.
+ * join the entries again. With <...> for MessagePack bytes, {"user": 42, "pin": "1234"} becomes:
+ *
+ *     start      <a map of 2 entries follows>
+ *                name     key        value      is_hidden
+ *     items[0]   "user"   <"user">   <42>       false
+ *     items[1]   "pin"    <"pin">    <"1234">   true, if the push option `sensitive` lists "pin"
+ *
+ * `start` followed by each key and value gives the payload again. `name` is the plain text by which
+ * an operator selects an entry. In a list, the names are "0", "1" and so on, and the keys are
+ * empty. A hidden entry, one that is sensitive or encrypted, is not shown to the operator.
  */
 #include "payload/split.h"
 
@@ -19,7 +28,8 @@ static bool contains_secret(jobq_slice encoded)
     return false;
 }
 
-/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied. */
+/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied.
+ * entries->rest is the unread input, so `before` starts at the current entry's key. */
 static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jobq__entries *out)
 {
     for (jobq_slice before = entries->rest; jobq__entries_next(entries); before = entries->rest) {
@@ -39,12 +49,14 @@ static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jo
     return 0;
 }
 
+/* The iterator `original` serves only to get the payload as MessagePack. It converts a JSON body
+ * into a buffer, which is freed on close. The entries must outlive that, so a second iterator,
+ * `copied`, reads them from a copy in the arena. */
 int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
                         jobq__entries *out)
 {
     jobq__entry_iterator original;
     const jobq_slice msgpack = jobq__entries_open(&original, header, body);
-    /* The result must outlive jobq__entries_close, so it is built from a copy. */
     const jobq_slice copy = jobq__arena_slice(arena, msgpack.p, msgpack.n);
     jobq__entry_iterator copied = {.sensitive = original.sensitive};
 
@@ -52,7 +64,7 @@ int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena
     if (!copy.p || original.is_out_of_memory)
         return jobq__error_nomem();
 
-    jobq__entries_begin(&copied, copy);
+    jobq__entries_begin(&copied, copy); /* consumes the bytes that become `start` */
     *out = (jobq__entries){.start = {copy.p, copy.n - copied.rest.n}};
     return collect_entries(&copied, arena, out);
 }

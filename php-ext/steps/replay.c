@@ -8,10 +8,14 @@
  * Every run of the job starts the handler from the top, and step() asks the library for the step's
  * state:
  *
- *     RUNNING  call the function, and store its result or exception
- *     DONE     return the result that an earlier run has stored
- *     FAILED   throw StepFailed, because the function has used up its tries
- *     UNDO     call `undo`, because the job has failed later on
+ *     state     step()                                                  using
+ *     RUNNING   calls the function, and stores its result or exception
+ *     UNDO      calls `undo`, because the job has failed later on       step.result, the stored $id
+ *     FAILED    throws StepFailed; the function has used up its tries   step.value, the error code
+ *     DONE      returns what an earlier run has stored                  step.value, the stored $id
+ *
+ * A function may also succeed but return something that cannot be stored, such as a connection. It
+ * must not run again, so its step is DONE, with an `error_class` in place of the value.
  */
 #include "php_jobqueue.h"
 
@@ -33,7 +37,8 @@ static void throw_step_failed(const char *name, const jobq_step *step)
     }
 }
 
-/* Gets the step's state. Returns FAILURE after an error, or if the job is suspended instead. */
+/* Gets the step's state. Returns FAILURE, with an exception, after an error or if this run must end
+ * here. For example, the job returns to its queue if the step's next try is not due (suspend.c). */
 static zend_result begin_step(php_jobq_job *job, const char *name,
                               const php_jobq_step_function *undo, const jobq_conf *options,
                               jobq_step *step_out)
@@ -94,19 +99,21 @@ ZEND_METHOD(JobQueue_Job, step)
         run_undo_with_stored_result(job, name, &step, &undo, &type, options);
     } else if (step.state == JOBQ_STEP_FAILED) {
         throw_step_failed(name, &step);
-    } else if (!step.error_class) { /* DONE, with a result */
+    } else if (!step.error_class) { /* only DONE is left */
         php_jobq_step_decode_result(job, name, &type, step.value, return_value);
     }
 
-    /* In `$job->step('send', fn() => $mailer->send($mail))`, the function may return an object that
-     * cannot be stored, and that nobody needs. Such a step is DONE, but has an `error_class`. It
-     * throws only if the PHP caller uses the return value (USED_RET). */
+    /* A value that could not be stored matters only if the PHP caller uses it (USED_RET). The
+     * statement `$job->step('send', fn () => $mailer->send($mail));` does not. */
     if (step.error_class && !EG(exception) && USED_RET()) {
         php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
                              step.error_message);
     }
+
+    /* A handler that catches InvalidStepValue might take the step for failed, and charge in another
+     * way. Keep the exception, so that every later step of this run throws it again. */
     if (EG(exception) && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
-        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception)); /* the next step rethrows it */
+        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception));
     }
     jobq_conf_free(options);
 }

@@ -28,13 +28,26 @@ use JobQueue\UncommittedTransaction;
  *     the middleware returns    1       Job calls rollBack(), and fails with the error that it returns
  *
  * The application's listeners and a job's failed() can leave a transaction open too, so the worker's events repeat the
- * check. They only report the error.
+ * check, but only report the error. Listeners run in the order in which they were added. For JobFailed, that is:
+ *
+ *     added by                   listener
+ *     listen()                   rolls back what failed() has left open
+ *     the application            its own listeners
+ *     listenAfterApplication()   rolls back what those have left open
+ *     listenAfterApplication()   with autocommit off, begins a transaction for the next listener
+ *     queue:work                 inserts the job into failed_jobs
+ *
+ * Job then commits that transaction with afterRecordingFailure(). Laravel itself never commits the INSERT, so with
+ * autocommit off, the next check would roll it back as an implicit transaction.
  *
  * @internal
  */
 final class TransactionGuard
 {
-    /** Whether a worker's loop is running, so that a newly opened transaction does not count as an outer one. */
+    /**
+     * Freezes $outerDepths while a worker's loop runs. Every pop calls noteOuterTransactions(), which would otherwise
+     * accept a transaction that was left open since the worker started as an outer one.
+     */
     private bool $inWorker = false;
 
     /** @var array<string, int> the number of nested outer transactions, by connection */
@@ -52,7 +65,6 @@ final class TransactionGuard
     public function listen(): void
     {
         $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
-        // The job's failed() may leave a transaction open. End it before the application's JobFailed listeners run.
         $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
         $this->app->booted(fn() => $this->listenAfterApplication());
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
@@ -60,10 +72,7 @@ final class TransactionGuard
         });
     }
 
-    /**
-     * Listeners run in the order in which they were added. These are added once the application has booted, so they see
-     * what the application's listeners leave open.
-     */
+    /** Called once the application has booted, so that these listeners run after its own. */
     private function listenAfterApplication(): void
     {
         // queue:work --once has no loop, so workerStarted() is not called before it takes its job. The outer
@@ -80,7 +89,6 @@ final class TransactionGuard
             ],
             $this->rollBackAndReport(...),
         );
-        // queue:work adds its own JobFailed listener later still, and inserts into failed_jobs there.
         $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
     }
 
@@ -203,10 +211,7 @@ final class TransactionGuard
                 $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
     }
 
-    /**
-     * Begins a transaction for Laravel's INSERT into failed_jobs if autocommit is off, because nothing else would
-     * commit that row. No transaction is open at this point.
-     */
+    /** With autocommit off, begins the transaction in which queue:work will insert into failed_jobs. */
     private function beginFailedJobsTransaction(Events\JobFailed $event): void
     {
         if (

@@ -14,8 +14,18 @@ use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
  * constructor declares.
  *
  * The internal properties are notes that the bundle's transport, middleware and listeners leave for each other while
- * the message is handled. For example, Messenger calls Transport::reject() without the exception, so a listener puts
- * that here first.
+ * the message is handled. In particular, Messenger calls the transport without the exception, so errors travel here.
+ * When a handler throws:
+ *
+ * 1. OutcomeListener puts the exception into $attemptError and $errorBeingRetried.
+ * 2. Messenger's retry listener may send the envelope again. Transport::send() sees $errorBeingRetried, and so retries
+ *    the same job instead of creating a new one.
+ * 3. OutcomeListener clears $errorBeingRetried. If there was no retry, it sets $deadJobError, unless a copy in the
+ *    failure transport replaces the job.
+ * 4. Messenger calls Transport::reject(). A job that was not retried is kept if it has $deadJobError, or else deleted.
+ *
+ * After a crash or a timeout that kills the process, none of this happens. At the next delivery, Transport::receive()
+ * therefore sets $previousAttemptError. AbortMiddleware throws that instead of calling the handlers, which leads to 1.
  */
 final class JobStamp implements NonSendableStampInterface
 {
@@ -24,25 +34,16 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */
     public bool $settled = false;
 
-    /**
-     * @internal set after a permanent failure if the job must stay in the store as a "dead" job, to be inspected and
-     *     retried. ack() and reject() then store this error instead of deleting the job.
-     */
+    /** @internal the error with which the job stays in the store as "dead", to be inspected and retried */
     public ?\Throwable $deadJobError = null;
 
     /** @internal the error of this attempt, whether or not a retry follows; null if it has not failed */
     public ?\Throwable $attemptError = null;
 
-    /**
-     * @internal the attempt's error, but only while Messenger's retry listener runs. That listener retries by sending
-     *     the envelope again, and this tells Transport::send() to reuse the job instead of creating a new one.
-     */
+    /** @internal the same as $attemptError, but only while Messenger's retry listener runs */
     public ?\Throwable $errorBeingRetried = null;
 
-    /**
-     * @internal the timeout or crash that ended the previous attempt before Messenger could see a failure.
-     *     AbortMiddleware throws it instead of calling the handlers, so that Messenger's retry strategy applies.
-     */
+    /** @internal the timeout or crash that ended the previous attempt before Messenger could see a failure */
     public ?\Throwable $previousAttemptError = null;
 
     // ---- The handlers, which HandlerSequence calls one at a time ----------------------------------------------------

@@ -3,7 +3,8 @@
  * Plans a "jobqueue move" of jobs to another queue, the target. Nothing is changed in the store.
  *
  * The caller passes each requested job to jobq__move_plan_add. One that has to stay, such as a job
- * of a chain, gets a "refusal", the reason to show to the user. jobq__move_plan_finish then:
+ * of a chain, gets a "refusal", the reason to show to the user. If it has added at least one job,
+ * the caller then calls jobq__move_plan_finish, which:
  *
  * 1. Removes duplicates.
  * 2. Checks each group of jobs. If the jobs A and B of the customer "acme" must run in order,
@@ -31,12 +32,19 @@ static int64_t due_time_in_target(const jobq_record *job)
     return is_ahead ? job->enqueued_at_ms : job->available_at_ms;
 }
 
+/* The plan records two things about a job's group. item.group is the group whose order must be
+ * kept. has_group_state says that the source queue may have counters to clean up after the move.
+ *
+ *     job                      job->group (stored)   info->group (the user's)   item.group
+ *     acme's, waiting          "acme"                "acme"                     "acme"
+ *     acme's, dead             "acme"                "acme"                     ""
+ *     no group, with a limit   an internal name      NULL                       ""
+ *     no group, no limit       NULL                  NULL                       ""
+ */
 int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_info *info)
 {
     const jobq_record *job = info->record;
     const bool is_dead = job->state == JOBQ_DEAD;
-    /* Order matters within the group that the application has set, info->group, and not for dead
-     * jobs. job->group differs in that a queue with limits may fill in an internal default. */
     const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
     jobq__move_candidate item = {.id = jobq__arena_copy(&plan->strings, job->id.p, job->id.n),
                                  .queue =
@@ -84,7 +92,7 @@ static int compare_run_order(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* A job that changes its state can be listed twice. */
+/* A job that changes its state can be listed twice. The plan is not empty, so jobs[0] is kept. */
 static void remove_duplicates(jobq__move_plan *plan)
 {
     jobq__move_candidate *jobs = plan->jobs;
@@ -98,8 +106,10 @@ static void remove_duplicates(jobq__move_plan *plan)
 }
 
 /* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move.
- * `partial_groups` names the groups that have further jobs outside the plan. It is NULL if the
- * caller does not know them, and then no group counts as whole. */
+ *
+ * A group is "whole" if none of its jobs stays behind. One stays if it has a refusal, or if it is
+ * not in the plan, in which case the caller lists the group in `partial_groups`. A caller that
+ * cannot tell, as in a move by id, passes NULL, and no group counts as whole. */
 static int refuse_group_if_unmovable(jobq__store *store, const char *target,
                                      jobq__id_set *partial_groups, jobq__move_candidate *jobs,
                                      size_t count)

@@ -6,7 +6,8 @@
  *
  *     0 dead   1 reserved   2 ready   3 blocked   4 delayed   5 summaries   6 done
  *
- * Done jobs take two stages, because most leave only a summary, while some are kept in full.
+ * A reserved job is with a worker, and a blocked one waits for a concurrency or rate limit. Done
+ * jobs take two stages, because most leave only a summary, while some are kept in full.
  *
  * This file skips the stages that the parsed filter, position->selection, does not need. It also
  * converts a position to and from a cursor, "STAGE,QUEUE,STORE'S CURSOR". For example, "2,mail," is
@@ -23,8 +24,12 @@
 enum { STAGES = JOBQ_STATES + 1, SUMMARY_STAGE = STAGES - 2 };
 static const jobq_state listing_order[STAGES] = {
     JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
-/* A bulk action, such as a deletion, visits the states in the order in which a job passes through
- * them, so that it still finds a job that advances during the scan. */
+/* A bulk action, such as a deletion, roughly follows a job's life, so that it still finds a job
+ * that goes from delayed to ready to reserved during the scan.
+ *
+ * No order finds every job, because jobs move both ways between ready and blocked, and return for
+ * retries. For example, a blocked job is missed if it becomes ready after the ready stage and stays
+ * there. remove.c and move.c therefore repeat their scans. */
 static const jobq_state lifecycle_order[STAGES] = {
     JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 

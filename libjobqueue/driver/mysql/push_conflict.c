@@ -2,10 +2,15 @@
  *
  * Handles a pushed job (an item) whose id or unique key another job may have. push.c calls this
  * after an INSERT has hit a unique index, or if it must know before the INSERT.
- * - An id that is in use rejects the item, unless the other job has finished and its retention has
- *   ended. That job is then deleted.
- * - A unique key that is in use rejects the item too. With on_duplicate=replace, the item replaces
- *   the key's owner instead.
+ *
+ *     another job has                       what happens                 item->result
+ *     the id                                the item is rejected         JOBQ_EEXISTS
+ *     the id, but its retention has ended   that job is deleted          not set yet
+ *     the unique key                        the item is rejected         JOBQ_PUSH_CONFLICT
+ *     the key, and on_duplicate=replace     the item replaces that job   see jobq__mysql_replace
+ *
+ * A rejection is not an error of the call, and appears only in item->result. Errors are negative
+ * return values. Among those, JOBQ_EEXISTS means that an INSERT has hit either unique index.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/push_conflict.sql.inc"
@@ -24,6 +29,8 @@ static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal
     return rc == 0 && own_transaction ? jobq__mysql_commit(store) : rc;
 }
 
+/* Returns 1 after rejecting the item because its id is in use. Returns 0 if the id is free, either
+ * because no job had it or because this call has deleted an expired one. */
 int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
 {
     enum { EXPIRED_SEQ, USES_JOURNAL }; /* the columns; the first is 0 unless the job has expired */
@@ -65,8 +72,12 @@ static int reject_or_replace(mysql_store *store, jobq_push *item, bool id_may_ex
     return rejected != 0 ? rejected : jobq__mysql_replace(store, item, has_room);
 }
 
-/* Replaces the job that owns the item's unique key, or inserts the item if the key is free. It
- * retries because the owner can change between the lookup and the INSERT. */
+/* Replaces the job that owns the item's unique key, or inserts the item if the key is free. Returns
+ * 0 once the item has its result. If the INSERT finds the id or key taken after all, as by a
+ * concurrent push, the loop looks them up again.
+ *
+ * `has_room` is false if the queue has reached its capacity. The item can then still overwrite a
+ * waiting job, but cannot be added as a new one. */
 int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room)
 {
     int rc = JOBQ_EEXISTS;

@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rebuilds the stored counters behind concurrency and rate limits when their record is damaged.
+ * Rebuilds a damaged record of the counters behind concurrency and rate limits. An operator asks
+ * for this "reset" by removing a limit. A record that can still be decoded is left alone.
  *
  * A job with a limit is "blocked" until a worker admits it, that is, makes it ready. Each group of
- * jobs, such as a customer's, has a record of how much of its limit is in use. One more record has
- * the queue's totals:
+ * jobs, such as a customer's, has a record that counts its admitted jobs, and those of them that
+ * have not started. The queue's record has the totals:
  *
- *     record      admitted   unstarted   runnable_turn
- *     "acme"      1          1           70
- *     "globex"    2          0           0
+ *     record      admitted   unstarted   turn   runnable_turn
+ *     "acme"      1          1           70     70
+ *     "globex"    2          0           60     0
  *     the queue   3          1           (2 active groups, 1 runnable)
  *
- * Concurrency limits count the `admitted` jobs, and rate limits need those that are still
- * `unstarted`. Acme is "runnable": it could start another job, and its place in line is turn 70.
- * The lowest turn is served first.
+ * `turn` is a group's place in line, and the lowest is served first. Acme could start another job,
+ * so it is in an index of "runnable" groups, under runnable_turn. Globex is at its limit, and so is
+ * not. The queue's last_served_turn says how far the line has advanced.
  *
  * The queue's record is rebuilt by adding up the groups. A group's record starts again from zero,
  * and so forgets the jobs that are already admitted. In both cases, may_undercount keeps the
@@ -25,6 +26,7 @@
 
 #include "orchestration/limits/group_state.h"
 
+/* More jobs than any group has. Half of the maximum leaves room to count later pushes. */
 #define ASSUMED_BLOCKED_JOBS (JOBQ__RECORD_NUMBER_MAX / 2)
 
 /* Returns false if the group's record is damaged. The decoder also takes the configured limit, but
@@ -52,14 +54,14 @@ static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__que
     queue->usage.unstarted += group.usage.unstarted;
 }
 
-/* Replaces the queue's record by one that is computed from the records of its groups. Serving
- * resumes at the earliest turn of a runnable group. */
+/* Replaces the queue's record by one that is computed from the records of its groups. The line
+ * resumes at the first runnable group, which is at turn 70 in the example. */
 static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    /* The damaged record also listed the indexes of blocked jobs, such as "the groups with a
-     * blocked Export job". The first two fields make workers scan all groups to restore them. */
+    /* Some of the record's data about indexes cannot be added up here. The first two fields make
+     * the workers restore it, by visiting every group from the first name on (index_repair.c). */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .has_damaged_index = true,
                                .lanes = {.txn = txn},
@@ -73,9 +75,14 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         jobq__queue_state_put(txn, &queue);
 }
 
-/* Recreates the group's "lanes", the lists in which its blocked jobs wait. If Export jobs have
- * their own limit, acme's exports wait in one lane, and its other jobs in group->base. Each job
- * names its lane: job->group is "acme" plus a suffix, `selectors`, that identifies the limit. */
+/* Finds out which "lanes" the group has. A lane is a line of blocked jobs that wait for the same
+ * limits. If Export jobs have a limit of their own, they wait apart, so that mails can pass them:
+ *
+ *     job      job->group                          lane
+ *     Mail     "acme"                              group->base, the head of the list of lanes
+ *     Export   "acme" and a suffix for its limit   the one whose `selectors` are that suffix
+ *
+ * jobq__lane_get adds a lane to the list if it is missing. */
 static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
@@ -99,8 +106,10 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
     jobq__batch_free(&page);
 }
 
-/* Replaces a group's record by one that has no usage and is first in line. `arrived` only has to be
- * an upper bound of its blocked jobs. A worker corrects the count when it finds fewer. */
+/* Replaces a group's record by one that has no usage and is first in line.
+ *
+ * `arrived` counts the jobs that have entered the base lane. Too low a count would leave jobs
+ * blocked, whereas a worker corrects one that is too high when it reaches the end of the lane. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),

@@ -28,19 +28,26 @@ typedef struct {
  * undo the job is deleted.
  *
  * Two kinds of steps are kept, because their work is still in effect:
- * - steps before the handler's last call of commit(), which are never undone;
+ * - steps that the handler has declared final by calling commit() after them, and that were
+ *   therefore not undone;
  * - steps that have pushed child jobs and have no undo. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out);
 
 /* For a user who retries a job from the step `from`: makes that step and the later ones run again.
- * If `from` is NULL, all steps run again, and the signals sent to the job are discarded too.
+ * If `from` is NULL, all steps run again. The job then also loses its "signals", the messages such
+ * as "approved" that the application has sent for a step to wait for.
  *
- * The work of these steps is not reversed, so their idempotency keys, their pending undos and the
- * handler's commits remain.
+ * Nothing was refunded here. "charge" therefore keeps its idempotency key and its pending undo, and
+ * an earlier commit() still holds.
  *
- * `fence` is the number of the job's last run. If `from` has failed, the failure is recorded as
- * being from that run, which makes the next run try the step again.
+ * If `from` has failed and was not undone, it keeps its progress. A stored failure has two forms:
+ *
+ *     failed_in_fence   the handler                      after a retry, the step
+ *     3                 did not get past it in run 3     runs again
+ *     0                 caught it and went on            throws the stored error again
+ *
+ * To make `from` run again, a 0 is replaced by `fence`, the number of the job's last run.
  *
  * Returns JOBQ_EINVAL if a step whose undo has not run would push its child jobs a second time. */
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,

@@ -14,8 +14,8 @@
  * it. Data is therefore tagged with its job's serial number, delivery_of(job). While job 8 runs,
  * run->log_delivery == 7 means that the log is left over from job 7. The tag is written last.
  *
- * Two kinds of caller must leave the entry alone: a job that has ended, whose delivery_of() is 0,
- * and a process that the handler itself has forked (jobq__worker_is_forked).
+ * Several functions check for two kinds of caller that do not own the entry: a job that has ended,
+ * whose delivery_of() is 0, and a process that the handler has forked (jobq__worker_is_forked).
  */
 #include <string.h>
 
@@ -59,24 +59,30 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* A handler can be divided into steps, named parts whose results are stored. A step can have its
- * own timeout and backoff, and storing a step resets the job's count of tries. This copies those
- * details to the run entry, so that the dispatcher can retry the job correctly if this child
- * dies. */
+/* A handler can be divided into steps, named parts whose results are stored. This tells the
+ * dispatcher about them, mainly so that it can retry the job correctly if this child dies:
+ *
+ *     has_reset_counters   a step was stored, which has given the job all of its tries again
+ *     running_step         the step whose timeout and backoff now apply, as text for an error
+ *     unstored_step        normally the same step, but empty if the store has a record of it.
+ *                          Without a record, operators can see it only in the worker's status.
+ */
 static void publish_step(const jobq_job *job, jobq__run *run)
 {
     if (job->has_reset_counters)
         atomic_store(&run->reset_counters_delivery, delivery_of(job));
     if (job->running_step) {
         jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
-        jobq__slot_write_step(run, job->unstored_step); /* shown in the worker's status */
+        jobq__slot_write_step(run, job->unstored_step);
     }
     run->step_timeout_ms = job->policy.timeout_ms;
     run->step_backoff_ms = job->step_backoff_ms;
     atomic_store(&run->step_delivery, job->running_step ? delivery_of(job) : 0);
 }
 
-/* Restarts the job's timeout before or after a step, by giving the master a new deadline. */
+/* Gives the master a new deadline, or 0 for none. This is called whenever a step starts or ends, so
+ * it also publishes the step. It does not check who owns the run entry: the caller must be the
+ * running job, in the child itself. */
 static void reset_timeout(jobq_job *job)
 {
     jobq__run *run = run_of(job);

@@ -3,8 +3,21 @@
  * Stops or pauses an inline worker, which runs handlers in the calling process. The causes are a
  * signal, a request from the application, or a job that has left the process unusable.
  *
- * These functions set flags in the worker's control block, on which its loop (inline.c) acts. They
- * may also set the timer that interrupts the running job, state->current.
+ * These functions only record the request, and the worker's loop (inline.c) acts on it. With the
+ * option drain=30, for example:
+ *
+ *     event                    effect
+ *     SIGTERM                  control_block->stop becomes DRAIN, so no further job starts, and
+ *                              timer.stop_at_ms gives the running job, state->current, 30 seconds
+ *     a second SIGTERM         control_block->stop becomes HARD, which interrupts the job at once
+ *     the job is interrupted   jobq__inline_stop_interrupted sets an exit code that reports this
+ *
+ * Only `stop` ends the loop. Two other flags say what follows:
+ *
+ * - control_block->stop_requested: if outcomes cannot be stored, the worker gives up after one
+ *   lease period. Without it, as after max_jobs, the worker waits until the store is back.
+ * - worker->interrupted: the application cannot run this worker again, because a job was cut short
+ *   or has broken a database connection.
  */
 #include <signal.h>
 
@@ -91,14 +104,15 @@ void jobq__inline_stop(jobq_worker *worker)
         jobq__inline_timer_set(&state->timer, JOBQ__DUE_NOW);
 }
 
-/* Stops the worker because the application's state can no longer be trusted. */
+/* Stops the worker because a job may have left the application in an inconsistent state. Besides a
+ * timeout or a forced stop, "interrupted" covers exit(), a failed cleanup and a broken connection.
+ * `reason` is the JOBQ__STOP_* value that says which. */
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
 
     jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
-    /* The job may have left a transaction open, whose locks keep its outcome from being stored.
-     * With this flag, the worker gives up after one lease period instead of retrying forever. */
+    /* The job may have left a transaction open, whose locks would block its outcome forever. */
     atomic_store(&control_block->stop_requested, 1);
     jobq__control_block_set_interrupted(control_block); /* sets the exit code */
 }

@@ -26,7 +26,7 @@
 --   ARGV[8]     1 if it was rescued (made ready again after its worker's lease expired)
 --   ARGV[9]     number of history entries
 --   ARGV[10]    the encoded job
---   ARGV[11]    its metadata, without the sequence number that orders jobs with equal due times
+--   ARGV[11]    its encoded metadata: times, attempt counters and flags (includes/metadata.lua)
 --   ARGV[12]    its last error as details.c encodes it, or ''
 --   ARGV[13]    '=' and its result, or ''
 --   ARGV[14]    the key of the attachment that it waits for, or ''
@@ -69,15 +69,20 @@ local id, unique_key = id_and_key(job)
 local meta = decode_meta(source_meta)
 local admission = admission_of(source_meta) -- flags; nonzero for an admitted job
 
--- Marks the ready job at `location` ("stream number:entry id") as rescued.
+-- Makes the ready job at `location` ("stream number:entry id") look as if it was rescued here.
 --
--- A stream entry cannot be changed, so it is marked by making it pending for the consumer RESCUED.
--- That consumer is not a worker, but a list from which workers claim jobs. REQUEUED is such a list
--- for ordinary ready jobs.
+-- In a Redis stream, an entry is either unread, or "pending" for the consumer that has read it. Two
+-- consumers are not workers, but hold ready jobs for workers to claim: RESCUED has the rescued
+-- jobs, and REQUEUED has ordinary ones.
 --
--- XREADGROUP makes the job's entry pending, but cannot skip the unread entries before it. If the
--- stream has A, B and then this job, A and B therefore go to REQUEUED. There are few such entries,
--- because the rescued job was once the first in its queue.
+-- To give the job to RESCUED, it must first be read, and Redis reads only in order:
+--
+--                      earlier jobs A and B   this job
+--   at first           unread                 unread
+--   after XREADGROUP   REQUEUED               REQUEUED
+--   after XCLAIM       REQUEUED               RESCUED
+--
+-- There are few earlier jobs, because the rescued job was once the first in its queue.
 local function mark_rescued(location)
     local stream_number, entry_id = split_location(location)
     local stream = queue .. ':p' .. stream_number
@@ -89,16 +94,19 @@ local function mark_rescued(location)
         -- RETRYCOUNT 0, because the read above must not count as a delivery.
         call('XCLAIM', stream, GROUP, holder, 0, read_id, 'RETRYCOUNT', 0, 'JUSTID')
     end
-    -- :rescued holds two of the job's 8-byte counters: crashes, and stalls (deliveries that were
-    -- lost before the job started).
+    -- A rescue also records the job's crashes, and its stalls (deliveries that were lost before it
+    -- started), in the hash :rescued. meta.counters is a string of 8-byte numbers.
     local _failures, crashes, _releases, stalls = struct.unpack('c8c8c8c8', meta.counters)
     call('HSET', queue .. ':rescued', location, crashes .. stalls)
 end
 
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
+
+-- The metadata changes in one field: `sequence`, which orders jobs with equal due times, must come
+-- from this queue. So source_meta was decoded into the table `meta`, and is now encoded again. The
+-- table lacks the cancel request and the admission, which are copied from source_meta.
 meta.sequence = next_sequence(queue)
--- The cancel request and the admission are carried over from the source.
 local encoded_meta = with_admission(encode_meta(meta, cancel_of(source_meta)), admission)
 
 -- Step 1: store the job according to its state.
@@ -113,7 +121,9 @@ if state == JOBQ_READY then
     if is_rescued then
         mark_rescued(location)
     end
-elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then -- waits for another job to release the unique key
+elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then
+    -- A successor waits for another job to release the unique key. Its state is JOBQ_DELAYED too,
+    -- but it must not become due by itself, so it is tested first.
     store_successor(queue, id, priority, encoded_meta, job)
     call('HSET', queue .. ':successor', unique_key, id)
 elseif state == JOBQ_DELAYED then

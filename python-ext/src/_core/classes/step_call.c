@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Locks a job for a step, and converts the step for jobqueue/steps.py. A step is a named part of a
- * handler whose outcome is stored, and its undo is a function that reverses it.
+ * Helpers for the methods of Job that run steps. A step is a named part of a handler whose outcome
+ * is stored, and its undo is a function that reverses it.
+ *
+ * Such a method locks the job, calls the C library without the GIL, converts the resulting step for
+ * jobqueue/steps.py, and unlocks the job (STEP_CALL in step_call.h). The lock is a mutex, needed
+ * because a handler's threads may share the Job, and the step points into the job's memory.
  *
  * Python receives the step as a tuple of these fields:
  *
@@ -24,7 +28,7 @@ static PyObject *decode_or_none(core_state *state, jobq_step_value value)
                       : Py_NewRef(Py_None);
 }
 
-/* Returns the tuple that the header describes. Only a function or an undo that is about to run gets
+/* Returns the tuple that is described above. Only a function or an undo that is about to run gets
  * an idempotency key. */
 PyObject *core_step_make_tuple(core_job *self, const jobq_step *step)
 {
@@ -50,6 +54,8 @@ PyObject *core_step_make_tuple(core_job *self, const jobq_step *step)
                          step->result.body ? Py_True : Py_False, result);
 }
 
+/* Takes self->lock, which the caller must release. Raises and returns false, without the lock, if
+ * the job has ended or is the read-only Job that an event listener receives. */
 bool core_job_lock(core_job *self)
 {
     if (self->kind == CORE_JOB_EVENT) {
@@ -60,7 +66,8 @@ bool core_job_lock(core_job *self)
     return core_job_begin_call(self, /* lock */ true);
 }
 
-/* The same, but also fails after release(), fail() or delete(). */
+/* Like core_job_lock, but also fails once the handler has called release(), fail() or delete().
+ * These set self->outcome, a tuple that starts with a jobq_outcome. */
 bool core_job_lock_for_step(core_job *self)
 {
     if (!core_job_lock(self)) {

@@ -96,13 +96,13 @@ class TaskHandler:
         if was_retried_manually(job) and not job.is_cancelled():
             end_revocation(self.app.queue, request.id)
 
-        # "rate_limited" says that the producer has already put the job under the rate limit.
-        # "id_was_known" says that the task had its id before it was published, as in a chain.
+        # The producer sets "rate_limited" if it has already put the job under the rate limit.
         if self.has_rate_limit and not payload["rate_limited"]:
             self._requeue_with_rate_limit(job, request)
         elif payload["id_was_known"] and is_revoked(self.app.queue, request.id):
-            # The task was revoked before it had a job. Cancelling a running job only marks it, so
-            # it is also released, which ends it as cancelled.
+            # revoke() normally cancels the task's job. But a later task of a chain, for example,
+            # has a known id before it has a job, and revoke() could then only record that id.
+            # cancel() only marks a running job. The release ends it as cancelled.
             self.app.queue.cancel(job.id)
             job.release()
         elif request.expires and request.revoked():  # Celery revokes a task that has expired
@@ -135,7 +135,9 @@ class TaskHandler:
     def _requeue_with_rate_limit(self, job: Job, request: Any) -> None:
         """Returns the job to its queue, in the group of jobs to which the rate_limit applies.
 
-        A producer normally sets that group, but cannot if it knows the task only by name.
+        A producer normally sets that group, but cannot if it knows the task only by name. Nor does
+        it know the parameters' names then, so "$arguments", the copy of the arguments that
+        operators see, is corrected too: {"0": 7} becomes {"invoice": 7}.
         """
         arguments = Call(self.task, request.args, request.kwargs).arguments(read_envelope(job))
         payload = {**job.payload, "$arguments": arguments, "rate_limited": True}
@@ -148,21 +150,19 @@ class TaskHandler:
     def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
         """Retries or fails the job of a task that has raised an exception or called retry().
 
-            retry() in the same queue   the job is released; only this case sets run.retry_at
-            retry() in another queue    the job completes, because the retry is a new job
-            Ignore                      the job completes
-            any other exception         the job fails for good
-
-        `failure` is the tracer's TraceInfo, whose `retval` is the exception. It is None if the task
-        returned after retry(throw=False).
+        `failure` is the tracer's TraceInfo, whose `retval` is the exception. A job that is neither
+        released nor failed here completes.
         """
         job = run.job
         if job._outcome is not None:  # for example, on_reject has released the job
             return
+
+        # This returns whether a timeout or a stop has reached the job, and the exception for it.
         was_interrupted, _ = self.worker._core.received_interrupt()
         if was_interrupted and job.is_cancelled():
             return  # a terminated task counts as revoked, whatever it raised
         if not failure or failure.state == states.IGNORED:
+            # The task returned or raised Ignore, but may have called retry(throw=False) first.
             run.retry_if_requested(raised=None)
             return
 
@@ -176,11 +176,15 @@ class TaskHandler:
             log.warning("Task %s[%s]: %s", request.name, request.id, str(raised))
 
         if run.retry_at is not None:
+            # retry() in the same queue: the job is released, and runs again at retry_at.
             run.retry_if_requested(raised)
         elif not is_retry:
+            # An ordinary exception: the job fails for good.
             job.fail(cause, undo=False)
         elif is_retry_after_error:
-            record_error(job, cause)  # the job completes, but metrics count its error
+            # retry() in another queue has published a new job. This one completes, but metrics
+            # count its error.
+            record_error(job, cause)
 
     def _build_request(self, job: Job | JobInfo) -> Any:
         try:
@@ -214,7 +218,8 @@ class TaskHandler:
             with denied_join_result(), soft_limit:
                 return trace.trace_task(*call, app=self.app, hostname=request.hostname)
         except _Interrupted as exit:
-            # Now that the task has ended, raise the JobTimeout or JobStop that the worker expects.
+            # _interrupt() raised this in place of the worker's JobTimeout or JobStop. The task can
+            # no longer catch that exception, so raise it now.
             _, timeout_or_stop = core.received_interrupt()
             error = timeout_or_stop or exit
             raise error.with_traceback(exit.__traceback__) from None

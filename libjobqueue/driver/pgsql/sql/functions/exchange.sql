@@ -8,11 +8,12 @@
 -- whose lease expired.
 --
 -- Taking a job leaves a deleted row in the index until vacuum runs. A worker that has reached job
--- 900 skips these rows by sending "marks", which say to scan from there (scan_start.sql). But a
--- job can still appear before the marks:
+-- 900 skips these rows by sending a "mark", that job's sort key (available_at, seq), after which
+-- the scan starts. It has a mark for each queue and priority (scan_start.sql). But a job can still
+-- appear before the marks:
 --
--- - Job 850 is requeued. That increments the queue's "epoch", and marks from an older epoch are
---   ignored.
+-- - Job 850 is requeued. That raises a counter, the queue's "epoch", say from 4 to 5. The worker
+--   still sends 4 with its marks, so they are ignored, and the reply tells it the new epoch.
 -- - The push of job 870 commits late. Only a scan from the start finds it.
 --
 -- The reply says how long a scan from the start took. The slower it is, the less often the worker
@@ -64,7 +65,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
     -- The internal jobs that run the `failed` callbacks of dead jobs. See push_failure_hooks().
     hook_numbers bigint[], hook_strings bytea[],
-    -- For each queue: the epoch of its marks, its scan mode, and the marks.
+    -- The first three arrays have one element per queue. marks_at and marks_seq have the
+    -- available_at and the seq of every mark, one queue after another.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit. The
     -- delayed jobs that were due up to the time due_mark have already been made ready.
@@ -94,7 +96,8 @@ DECLARE
     running_stored boolean := false;
     returned_count bigint;
 
-    -- Settling (step 2).
+    -- Settling (step 2). `errors` has an element for each outcome that is not in done_seqs, even
+    -- for one without an error, so its length is their number.
     settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     settled record;
     settled_seqs bigint[] := '{}';
@@ -164,14 +167,16 @@ BEGIN
         SELECT
             round_status.*,
             polled.index,
+            -- The counter is spread over several rows, so that raising it never waits for a lock.
             (
                 SELECT coalesce(sum(scan_epoch.epoch), 0)::bigint
                 FROM @.scan_epoch AS scan_epoch
                 WHERE scan_epoch.queue = polled.name
             ) AS epoch,
             clock_timestamp() AS check_started,
-            -- is_empty is NULL if the queue is not checked. The check reads the index from the
-            -- start, so its duration is reported in `scans`.
+            -- is_empty is NULL if the queue is not checked. Each subquery gives false if it finds a
+            -- job and NULL if not, so coalesce() reaches `true` only if neither table has one.
+            -- This reads the index from the start, so it is timed like a scan.
             CASE
                 WHEN max_jobs > 0
                     AND coalesce(scan_modes[polled.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
@@ -204,6 +209,7 @@ BEGIN
         END IF;
 
         IF status.is_empty THEN
+            -- The 'epoch' of date_part() is unrelated: it converts the interval to seconds.
             scans := scans || ARRAY[status.epoch, greatest(
                 date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
             CONTINUE;
@@ -311,8 +317,9 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Reserving does not rewrite the job's row, so this delivery is added to `deliveries` and
-    -- `fence` here.
+    -- To save a write, reserving adds a row to `reserved` but leaves the job's row alone. While a
+    -- job runs with fence 3, its row still has 2, and readers add 1, as here. The 3 is stored when
+    -- the job is settled or rescued. The same goes for `deliveries`.
     RETURN QUERY
     SELECT
         NULL::bigint[] AS summary,
