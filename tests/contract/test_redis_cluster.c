@@ -708,6 +708,9 @@ static void test_wait_replicas_follows_a_moving_slot(void **state)
     bool has_waited_on_target;
 
     (void)state;
+    /* Connect to both nodes now. A new connection during the wait makes the outcome unknown. */
+    push_job("first", "q");
+    push_job("second", queue_on_other_node(~(1u << to)));
     cluster_command(&redis, to, "config resetstat");
     cluster_begin_migration(&redis, slot, from, to);
     assert_ok(jobq__redis_begin_operation(store->handle));
