@@ -71,8 +71,11 @@ static bool write_file(const char *directory, const char *name, FILE *out)
     file = fopen(path, "rb");
     if (!file)
         return false;
-    while (!feof(file) && !ferror(file))
-        fwrite(buffer, 1, fread(buffer, 1, sizeof(buffer), file), out);
+    while (!feof(file) && !ferror(file)) {
+        const size_t size = fread(buffer, 1, sizeof(buffer), file);
+
+        fwrite(buffer, 1, size, out);
+    }
     complete = !ferror(file);
     fclose(file);
     return complete;
