@@ -71,13 +71,13 @@ static int build_done_statement(jobq_job *job, int placeholders,
     jobq__job_store_access access = {0};
     int rc;
 
-    if (job && job->suspended)
+    if (job->suspended)
         return jobq__error_set(JOBQ_EINVAL, "job \"%s\" is suspended and cannot be completed",
                                job->id);
     rc = jobq__placeholders_check(placeholders);
     if (rc < 0)
         return rc;
-    rc = jobq__job_acquire_store(job, &access); /* also rejects a NULL job */
+    rc = jobq__job_acquire_store(job, &access);
     if (rc < 0)
         return rc;
 
@@ -95,6 +95,8 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
     int rc;
 
     jobq__error_clear();
+    if (!job)
+        return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
     if (!statement_out)
         return jobq__error_set(JOBQ_EINVAL, "statement_out must not be NULL");
     rc = build_done_statement(job, placeholders, statement_out);
@@ -103,7 +105,6 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
 
     /* Only the statement may store the result. If the job kept it, the worker could store it even
      * though the application has rolled back the transaction that produced it. */
-    if (job)
-        job->has_result = job->has_result_error = false;
+    job->has_result = job->has_result_error = false;
     return rc;
 }

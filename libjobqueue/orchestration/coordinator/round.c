@@ -247,8 +247,11 @@ enum {
 /* Returns the round of `queue` that is on the call stack, or NULL. */
 static jobq__round_params *find_enclosing_round(jobq__round_params *params, jobq_slice queue)
 {
-    while (params && !jobq__slice_equal(params->queue, queue))
+    while (!jobq__slice_equal(params->queue, queue)) {
+        if (!params->sender)
+            return NULL;
         params = params->sender;
+    }
     return params;
 }
 

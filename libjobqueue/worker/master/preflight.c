@@ -48,7 +48,7 @@ static bool should_avoid_fork(const jobq_worker *worker)
 {
     const bool is_interpreter = worker->callbacks.prepare_pool != NULL; /* set by PHP and Python */
 
-    if (JOBQ__LINUX || !is_interpreter || jobq__has_pushed)
+    if (!is_interpreter || JOBQ__LINUX || jobq__has_pushed)
         return false;
     return worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO ||
            !jobq__conf_is_set(worker->run_conf, preload);

@@ -132,7 +132,7 @@ static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_sta
 /* The master updates master_alive_ms in each iteration of its loop. */
 static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 {
-    const bool has_master = scheduler->children != NULL;
+    const bool has_master = scheduler->child_count > 0;
     const int64_t age_ms =
         scheduler->now_ms - atomic_load(&scheduler->control_block->master_alive_ms);
 
@@ -227,7 +227,7 @@ static void list_running_jobs(jobq__scheduler *scheduler, const jobq__inflight *
 static void describe_worker(jobq__scheduler *scheduler, const jobq__inflight *current,
                             jobq_renewal *renewal)
 {
-    renewal->pid = scheduler->children ? scheduler->worker->master_pid : getpid();
+    renewal->pid = scheduler->child_count > 0 ? scheduler->worker->master_pid : getpid();
     renewal->status = encode_status(scheduler, current, renewal->pid);
     renewal->host = jobq__slice_text(scheduler->heartbeat->host);
     renewal->queues = slice_of(&scheduler->heartbeat->queues);
