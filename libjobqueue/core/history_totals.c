@@ -168,11 +168,13 @@ int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, 
     int rc = jobq__store_read_activity(store, &range);
 
     *out = (jobq_history){0};
-    if (rc == 0) {
+    if (rc == 0)
         days = jobq__activity_to_array(&range, &count);
-        if (!days)
-            rc = jobq__error_nomem();
+    if (!days) {
+        jobq__batch_free(&batch);
+        return rc ? rc : jobq__error_nomem();
     }
+
     jobq__activity_sort(days, count); /* by queue, and then by time */
     for (size_t first = 0; first < count;) {
         size_t end = first + 1;
