@@ -4,6 +4,7 @@
 celery_project/programs/retries.py compares what the task sees with Celery's own worker.
 """
 import os
+import re
 import subprocess
 import time
 
@@ -54,6 +55,13 @@ def test_a_task_that_failed_four_times_has_four_attempts(app):
     [job] = app.queue.jobs()
     assert (job.id, job.state, job.attempt) == (id, "dead", 4)
     assert [attempt["class"] for attempt in job.history] == ["KeyError"] * 4
+
+
+def test_the_log_does_not_show_tries_as_the_limit_of_retries(app):
+    app.invoice.delay(1, countdown=0)
+    lines = []
+    app.create_worker().run(processes=0, output=lines.append, stop_when_empty=True)
+    assert re.findall(r"attempt (\S+), retrying", "\n".join(lines)) == ["1", "2", "3"]
 
 
 @pytest.mark.parametrize("throw", [True, False])

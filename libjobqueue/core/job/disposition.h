@@ -56,6 +56,7 @@ typedef struct {
     /* Only for RETRY: */
     bool awaits; /* the job is suspended in a step, and may be woken before the delay is over */
     bool begins_undos; /* the next run undoes the failed or cancelled job */
+    bool is_revised;   /* a framework has asked for the retry, with a new payload (revision.h) */
 
     /* Only for DEAD: */
     bool omits_failure_hook; /* skip the `failed` callback; a framework has done its work */

@@ -101,6 +101,7 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
         policy->tries = 0; /* unlimited: only the deadline applies */
     /* Each time that a framework retries the job with a new payload, it gets an extra try. They are
      * not added if the tries are unlimited (0) or would overflow. */
+    policy->has_extra_tries = header && header->extra_tries > 0;
     if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
         policy->tries += header->extra_tries;
 }

@@ -35,6 +35,7 @@ typedef struct {
     bool fail_on_timeout;  /* a job that times out is not retried */
     bool drop_expired;     /* an expired job is discarded instead of becoming dead */
     bool tries_given;      /* `tries` was set explicitly */
+    bool has_extra_tries;  /* a framework has retried the job without using one of its tries */
     bool tracked;          /* the producer wants to read the result (the option track) */
     bool until_started;    /* the job holds its unique key only until it first starts */
     bool in_flow;          /* a chain, batch or graph needs the job's result */

@@ -92,6 +92,7 @@ static void mark_dead(decision *d, int reason)
 static void schedule_retry(decision *d, int64_t delay_ms)
 {
     d->out->op = JOBQ_OP_RETRY;
+    d->out->is_revised = d->end->is_revised;
     if (delay_ms < 0)
         delay_ms = 0;
     d->out->delay_ms = delay_ms < JOBQ__TEN_YEARS_MS ? delay_ms : JOBQ__TEN_YEARS_MS;

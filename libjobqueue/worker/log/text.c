@@ -53,11 +53,14 @@ static void add_seconds(jobq__buf *line, int64_t ms)
         jobq__buf_addf(line, "%.3g s", (double)ms / 1000);
 }
 
-static void add_attempt_number(jobq__buf *line, const jobq__delivery *delivery)
+/* Appends " attempt 2/3". The limit is omitted if a framework retries the job by its own rules, as
+ * Celery does up to max_retries, because `tries` does not limit those retries. */
+static void add_attempt_number(jobq__buf *line, const jobq__delivery *delivery,
+                               bool is_framework_retry)
 {
     jobq__buf_addf(line, " attempt %lld",
                    (long long)(delivery->counters.failures + delivery->counters.crashes + 1));
-    if (delivery->policy.tries > 0)
+    if (delivery->policy.tries > 0 && !is_framework_retry)
         jobq__buf_addf(line, "/%lld", (long long)delivery->policy.tries);
 }
 
@@ -149,7 +152,7 @@ static void add_retry(jobq__buf *line, const jobq__log_attempt *attempt)
     if (attempt->delivery->in_step && jobq__outcome_interrupts_step(attempt->outcome)) {
         jobq__buf_adds(line, " in a step, continuing in ");
     } else {
-        add_attempt_number(line, attempt->delivery);
+        add_attempt_number(line, attempt->delivery, attempt->disposition->is_revised);
         jobq__buf_adds(line, ", retrying in ");
     }
     add_seconds(line, attempt->disposition->delay_ms);
@@ -232,7 +235,7 @@ static void format_start(jobq__logger *logger)
 static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
     begin_line(logger, "Processing", delivery);
-    add_attempt_number(&logger->line, delivery);
+    add_attempt_number(&logger->line, delivery, delivery->policy.has_extra_tries);
 }
 
 static void format_info(jobq__logger *logger, const char *text)
