@@ -39,9 +39,16 @@ assert_healthy() {
     assert_stdout_contains '"severity":"problem","check":"connection"' '"advice":"' '],"healthy":false}'
 }
 
-@test "a read timeout that is long compared with the lease is a note" {
+# bats test_tags=redis
+@test "redis: a read timeout that is long compared with the lease is a note" {
+    start_server redis --durable
     run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?read_timeout=20"
     assert_stdout_contains 'note     lease' 'decrease read_timeout'
+}
+
+@test "a long wait for SQLite's lock, as Laravel configures it, does not endanger the lease" {
+    run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?read_timeout=60"
+    assert_stdout_contains 'ok       lease'
 }
 
 @test "old ready jobs without a worker are a problem (rule J1)" {

@@ -198,7 +198,10 @@ static void load_workers_and_check_schema(doctor_run *run)
 /* Checks that leases are long enough for the store's latency. A lease is the time after which a
  * silent worker counts as dead and loses its jobs. A worker renews it after a third of its length.
  * A failed renewal must be retried within the remaining two thirds, on a connection that also
- * carries all other traffic. */
+ * carries all other traffic.
+ *
+ * In a file, read_timeout limits the wait for the write lock, and the store extends the leases by
+ * the length of that wait. */
 static void check_lease(doctor_run *run)
 {
     const int64_t timeout = run->queue->conf->s.read_timeout_ms;
@@ -218,7 +221,7 @@ static void check_lease(doctor_run *run)
             "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d "
             "round trips is likely to expire",
             which, (double)lease / 1000, (double)run->slowest_us / 1e6, MIN_ROUND_TRIPS);
-    else if (timeout * 2 > lease)
+    else if (timeout * 2 > lease && !is_file_store(run))
         report_finding(
             run, JOBQ_FINDING_NOTE, "lease",
             "decrease read_timeout, or increase the workers' --lease",
