@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """An application that uses limits, schedules and flows while its workers are killed and frozen.
 
-Usage: application.py DSN DIRECTORY FAULTS SEED
+Usage: application.py DSN DIRECTORY FAULTS SEED SECONDS_PER_FAULT
 
 It writes everything that it does or observes to DIRECTORY/ledger, one JSON object per line, and
 test_orchestration.py judges that file. An entry's `time` is monotonic. The main process
@@ -284,13 +284,13 @@ class Fleet:
             send(processes_of(worker), signal.SIGKILL)
 
 
-def main(dsn: str, directory: Path, faults: int) -> None:
+def main(dsn: str, directory: Path, faults: int, seconds_per_fault: float) -> None:
     application = Application(dsn, directory)
     join(fork(application.configure))
     producer, fleet = fork(application.produce), Fleet(application)
     try:
         while faults > 0 or fleet.frozen:
-            time.sleep(random.uniform(0, 2 * SECONDS_PER_FAULT))
+            time.sleep(random.uniform(0, 2 * seconds_per_fault))
             faults -= faults > 0 and fleet.inject_fault()
             fleet.maintain()
         (directory / "stop").touch()
@@ -304,4 +304,4 @@ def main(dsn: str, directory: Path, faults: int) -> None:
 
 if __name__ == "__main__":
     random.seed(int(sys.argv[4]))
-    main(sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]))
+    main(sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), float(sys.argv[5]))

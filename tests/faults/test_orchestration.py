@@ -12,6 +12,7 @@ import subprocess
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import accumulate
 from pathlib import Path
 from typing import Any
@@ -81,6 +82,10 @@ def check_limits(ledger: Ledger) -> None:
     assert Counter(probe["limit"] for probe in ledger.events["probed"]) >= Counter(slots)
 
 
+class RateLimitNotReached(AssertionError):
+    """The rate limit held, but too few jobs completed to put it to the test."""
+
+
 def check_rate(ledger: Ledger) -> None:
     attempts = [attempt for attempt in ledger.completed_attempts() if attempt.get("limit") == "api"]
     attempts.sort(key=lambda attempt: attempt["ready"])
@@ -99,7 +104,8 @@ def check_rate(ledger: Ledger) -> None:
         )
     # During the faults, a period used all of its starts while another job was waiting.
     print("jobs held back by the rate limit:", held_back)
-    assert held_back > 0, "the workload did not reach the rate limit"
+    if held_back == 0:
+        raise RateLimitNotReached("the workload did not reach the rate limit")
 
 
 def count_enqueues(starts: list[Entry]) -> int:
@@ -135,24 +141,34 @@ def check_flows(ledger: Ledger) -> None:
             }, flow
 
 
-@pytest.fixture(params=[*STORES, "redis-cluster"])
-def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    store = request.param
-    yield from redis_cluster() if store == "redis-cluster" else fresh_store(store, tmp_path)
+@contextmanager
+def new_store(store: str, directory: Path) -> Iterator[str]:
+    yield from redis_cluster() if store == "redis-cluster" else fresh_store(store, directory)
 
 
-@pytest.mark.slow
-def test_guarantees_hold_under_kills_and_freezes(dsn: str, tmp_path: Path) -> None:
-    seed = get_seed()
-    command = [sys.executable, application.__file__, dsn, str(tmp_path), str(FAULTS), str(seed)]
-    subprocess.run(command, check=True)
-    ledger = Ledger(tmp_path / "ledger")
+def run_and_check(store: str, directory: Path, seconds_per_fault: float) -> None:
+    directory.mkdir()
+    with new_store(store, directory) as dsn:
+        arguments = map(str, [dsn, directory, FAULTS, get_seed(), seconds_per_fault])
+        process = subprocess.run([sys.executable, application.__file__, *arguments])
+    process.check_returncode()
+    ledger = Ledger(directory / "ledger")
     print({event: len(entries) for event, entries in ledger.events.items()})
 
     assert len(ledger.events["kill"]) + len(ledger.events["freeze"]) == FAULTS
     pushed = {entry["id"] for entry in ledger.events["pushed"]}
     assert pushed - ledger.cancelled <= {end["id"] for end in ledger.events["end"]}
     check_limits(ledger)
-    check_rate(ledger)
     check_ticks(ledger)
     check_flows(ledger)
+    check_rate(ledger)  # last, so that RateLimitNotReached cannot hide a violation
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("store", [*STORES, "redis-cluster"])
+def test_guarantees_hold_under_kills_and_freezes(store: str, tmp_path: Path) -> None:
+    try:
+        run_and_check(store, tmp_path / "fast", application.SECONDS_PER_FAULT)
+    except RateLimitNotReached:
+        # On a busy machine, workers complete fewer jobs between these faults than the limit allows.
+        run_and_check(store, tmp_path / "slow", 4 * application.SECONDS_PER_FAULT)
