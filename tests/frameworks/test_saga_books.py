@@ -32,4 +32,8 @@ class DjangoShop(Shop):
 def test_saga_leaves_correct_books(project, tmp_path):  # noqa: F811
     # A transaction that hangs must not lock the store.
     dsn = project.options["DSN"] = f"sqlite:{tmp_path}/queue.db"
+    if project.database["ENGINE"].endswith("sqlite3"):
+        # Twelve processes can wait longer for the books than Django's default of five seconds. That
+        # error would take the place of the order's planned fault.
+        project.database["OPTIONS"]["timeout"] = 60
     DjangoShop(project).check(dsn, tmp_path)
