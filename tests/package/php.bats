@@ -37,10 +37,20 @@ bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
 }
 
 # The release date is that of the last commit, so PEAR warns about it on any later day.
-@test "PEAR validates the package" {
-    run -0 pecl package-validate "$PACKAGE"
+assert_valid_package() {
+    run -0 pecl package-validate "$1"
     date_warnings=$(grep -c 'Release Date ".*" is not today' <<<"$output" || true)
     output_matches "^Validation: 0 error\(s\), $date_warnings warning\(s\)$"
+}
+
+@test "PEAR validates the package" { assert_valid_package "$PACKAGE"; }
+
+@test "PEAR validates the package of a release candidate" {
+    cp -a "$ROOT"/{tools,libjobqueue} .
+    ln -s "$ROOT"/{dashboard,php-ext,phpt,tests,composer.json,LICENSE,*.md} .
+    sed -i 's/JOBQ_VERSION ".*"/JOBQ_VERSION "1.2.3rc1"/' libjobqueue/include/jobqueue/version.h
+    tools/package-php dist
+    assert_valid_package dist/jobqueue-*.tgz
 }
 
 @test "pecl has no questions to ask" {
