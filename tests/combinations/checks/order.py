@@ -87,10 +87,14 @@ def overtakers(history, waiting, since):
     queue, since = waiting.spec["options"]["queue"], arrived_at(history, waiting, since)
     runs = [run for run in history.runs if run.spec["options"]["queue"] == queue]
 
+    def may_take_slot(other):
+        """A less urgent job may take the slot only in the turn of another group (rule U10)."""
+        own, others = (run.spec["options"].get("group") for run in (waiting, other))
+        return priority(other) >= priority(waiting) or (own and others and own != others)
+
     def had_no_slot(run):
-        """A less urgent job must not have taken the slot (rule U10)."""
         others = [other for other in admitted_with(history, run, runs) if other is not waiting]
-        admitted = [other for other in others if priority(other) >= priority(waiting)]
+        admitted = [other for other in others if may_take_slot(other)]
         return history.may_be_held(waiting.spec, run.started, admitted)
 
     return [run for run in runs if since < run.started < waiting.started and not had_no_slot(run)]
