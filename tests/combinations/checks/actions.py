@@ -63,6 +63,12 @@ def may_have_left_state(history, action, job):
     return any(action["listed"] < run.started < action["at"] for run in runs)
 
 
+def began_undoing(history, action, job):
+    """Whether the undos began during the action. Its listings may both lack a pending undo."""
+    runs = history.runs_by_id[job["id"]]
+    return any(run.is_undoing and action["began"] < run.started < action["at"] for run in runs)
+
+
 def check_action_is_complete(history):
     """An action that succeeds has changed each job that matched throughout (rules F4, F7, L3)."""
     for action in history.events["action"]:
@@ -76,7 +82,8 @@ def check_action_is_complete(history):
             if action["state"] in ("waiting", "retrying") and not is_independent(spec):
                 if after.get("reason") == "cancelled":  # with its parent or its flow
                     continue
-            yield has_changed(action, job), f"{summarize(action)} missed {job}"
+            is_undone = action["verb"] == "cancel" and began_undoing(history, action, job)
+            yield has_changed(action, job) or is_undone, f"{summarize(action)} missed {job}"
 
 
 def is_in_saga(history, spec):
