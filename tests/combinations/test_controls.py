@@ -128,6 +128,12 @@ SCENARIOS = {
         *(push(f"other{n}", priority=5) for n in range(6)),
         *(push("x", group="shop:1"), work(2), push("urgent", **SHOP, priority=9), work()),
     ],
+    "shared_slot": [
+        limit({"concurrency": 1}, name="mail"),
+        *(push(f"other{n}", group=f"shop:{n}") for n in range(2, 8)),
+        *(push(token, "sync", group="shop:1") for token in "wxyz"),
+        *(work(1), push("urgent", group="shop:1", priority=9), work()),
+    ],
     "ordered": [
         *(order_groups("a"), pause(name="sync")),
         push("x", does=RAISES, tries=2, **ACCOUNT),
@@ -309,6 +315,20 @@ def test_check_notices_early_start(tmp_path):
     """A trial in lockstep ends the remaining delays without an operation in the ledger."""
     history = History(run("move", tmp_path).ledger.read(), is_live=True)
     assert not all(holds for holds, _ in CHECKS["moved_job_is_not_early"](history))
+
+
+@pytest.mark.parametrize("undo_has_begun", [True, False])
+def test_unlisted_cancellation_counts_only_if_an_undo_has_begun(undo_has_begun, tmp_path):
+    """A live job can store an undo and run it between the two listings of an action."""
+    ledger = run("cancel_saga", tmp_path).ledger
+    history = History(ledger.read(), is_live=True)
+    (action,) = history.actions("cancel")
+    (listed,) = action["jobs"]
+    for listing in (listed, listed["after"]):
+        listing.update(state="reserved", cancel=None, pending_undos=[])
+    if undo_has_begun:
+        action["at"] = time.monotonic()
+    assert all(holds for holds, _ in CHECKS["action_is_complete"](history)) == undo_has_begun
 
 
 def test_every_check_has_a_negative_control():
