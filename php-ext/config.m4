@@ -85,7 +85,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/as_job_checks.c classes/as_job_class_choice.c classes/as_job_class_kind.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
     classes/id_object.c classes/job.c classes/job_info.c classes/next.c classes/step.c \
-    classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_eraser.c \
+    classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_deletion.c \
     classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
     classes/admin_call.c classes/pdo.c classes/queue_testing.c \
     classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \

@@ -631,8 +631,7 @@ final class QueueInternals
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function restartVersion(\JobQueue\Queue $queue, ?string $name = null): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function noteExternalRecords(\JobQueue\Queue $queue, string $name, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function setEraser(\JobQueue\Queue $queue, string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function formatOrigin(\JobQueue\Queue $queue, string $id, string $arguments, ?string $origin = null): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function advanceTime(\JobQueue\Queue $queue, \DateInterval|int|float $seconds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function labelWrites(\JobQueue\Queue $queue, int $label): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }

@@ -224,3 +224,15 @@ int jobq_queue_advance_time(jobq_queue *queue, int64_t ms)
     queue->pauses.known = false;
     return jobq__store_advance_time(queue->store, ms);
 }
+
+void jobq_queue_set_deletion_listener(jobq_queue *queue, jobq_deletion_listener *listener,
+                                      void *user_data)
+{
+    queue->deletion_listener = listener;
+    queue->deletion_listener_data = user_data;
+}
+
+bool jobq_queue_has_deletion_listener(const jobq_queue *queue)
+{
+    return queue->deletion_listener != NULL;
+}

@@ -73,7 +73,8 @@ struct jobq_queue {
     jobq_conf *conf; /* the connection options */
     int64_t counters[JOBQ__COUNTERS];
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
-    jobq_eraser eraser;           /* a framework's callbacks for erasing its own data about jobs */
+    jobq_deletion_listener *deletion_listener;
+    void *deletion_listener_data;
 
     /* ---- memory that each call reuses -------------------------------------------------------- */
 

@@ -17,6 +17,9 @@ static jobq_queue *swap_contents(jobq_queue *queue, jobq_queue *replacement)
 
     *queue = *replacement;
     *replacement = previous;
+    /* The listener belongs to the application, whichever store it uses. */
+    jobq_queue_set_deletion_listener(queue, previous.deletion_listener,
+                                     previous.deletion_listener_data);
     return replacement;
 }
 

@@ -66,13 +66,7 @@ static void free_queue(zend_object *object)
     zval_ptr_dtor(&queue->in_transaction);
     zval_ptr_dtor(&queue->parent);
     zval_ptr_dtor(&queue->listeners);
-
-    /* A framework's callbacks for erasing a person's data (queue_eraser.c). They delete its own
-     * records, list the jobs nested in a payload, and clean up after a deleted job. */
-    zval_ptr_dtor(&queue->eraser);
-    zval_ptr_dtor(&queue->list_embedded);
-    zval_ptr_dtor(&queue->job_deleted);
-    zval_ptr_dtor(&queue->eraser_name);
+    zval_ptr_dtor(&queue->deletion_listener);
     zend_object_std_dtor(object);
 }
 
@@ -81,9 +75,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     php_jobq_queue *queue = php_jobq_queue_from(object);
     zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
     zend_get_gc_buffer_add_zval(buffer, &queue->listeners);
-    zend_get_gc_buffer_add_zval(buffer, &queue->eraser);
-    zend_get_gc_buffer_add_zval(buffer, &queue->list_embedded);
-    zend_get_gc_buffer_add_zval(buffer, &queue->job_deleted);
+    zend_get_gc_buffer_add_zval(buffer, &queue->deletion_listener);
     zend_get_gc_buffer_add_zval(buffer, &queue->parent);
     zend_get_gc_buffer_add_zval(buffer, &queue->connection);
     zend_get_gc_buffer_add_zval(buffer, &queue->in_transaction);

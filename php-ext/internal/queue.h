@@ -16,13 +16,7 @@ typedef struct php_jobq_queue {
     struct php_jobq_queue **link; /* the pointer in that list that points to this object */
     jobq_message *message;        /* the job that is being pushed; reused by every push */
     zval listeners;               /* event name -> list of callables, or undefined */
-
-    /* From QueueInternals::setEraser(), or undefined. When jobs are erased, for example all of one
-     * user's, these let a framework delete its own copies too. */
-    zval eraser;        /* closure: deletes the framework's matching failed jobs */
-    zval eraser_name;   /* the framework's name */
-    zval list_embedded; /* closure: returns the jobs inside a payload, as in a Laravel chain */
-    zval job_deleted;   /* closure: tells the framework that one of its jobs was erased */
+    zval deletion_listener;       /* a closure, or undefined */
 
     /* Only in a view. */
     zval parent;                     /* the Queue on which using() was called */

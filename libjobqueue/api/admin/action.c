@@ -4,7 +4,7 @@
  * jobs are selected either by a list of ids or by a filter (jobqueue/filter.h).
  *
  * This file decides which job states the action covers, and rejects options that contradict each
- * other. The jobs are then changed by retry.c, remove.c, erase.c, delete.c or move.c.
+ * other. The jobs are then changed by retry.c, remove.c, delete.c or move.c.
  *
  * Sets of states are bit masks. RESERVED is the state that users call "running", a DEAD job has
  * failed for good or was cancelled, and ANY_WAITING is ready, delayed or blocked (held back by a
@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "api/admin/delete.h"
-#include "api/admin/erase.h"
 #include "api/admin/move.h"
 #include "api/admin/remove.h"
 #include "api/admin/retry.h"
@@ -229,14 +228,11 @@ static int apply_to_matches(jobq__action_run *run)
             return rc;
     }
     run->selection.until_ms = action->until_ms;
-    run->is_erasure = jobq__action_is_erasure(action, &run->selection.filter);
 
     if (action->kind == JOBQ_ACTION_RETRY)
         rc = jobq__retry_matches(run);
     else if (action->kind == JOBQ_ACTION_MOVE)
         rc = jobq__move_matches(run);
-    else if (run->is_erasure) /* a deletion that includes the data derived from the jobs */
-        rc = jobq__erase_matches(run);
     else /* a cancellation or an ordinary deletion */
         rc = jobq__remove_matches(run);
     return rc < 0 ? rc : jobq__action_result(action);

@@ -104,9 +104,7 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
                       int (*visit)(void *context, const jobq_info *job), void *context)
 {
     const int64_t left_ms = remaining_ms(run);
-    /* Only an erasure (the deletion of one person's data) needs whole payloads. */
-    jobq_scan_options options = {.after = *cursor ? cursor : NULL,
-                                 .omits_payloads = !run->is_erasure};
+    jobq_scan_options options = {.after = *cursor ? cursor : NULL, .omits_payloads = true};
     jobq_scan_result result;
     const jobq_info *job;
     jobq_scan *scan;

@@ -25,11 +25,6 @@ typedef struct {
     /* One hash for each message in action->skip_reason, to avoid repeating it. */
     uint64_t skip_cause_hashes[JOBQ__MAX_SKIP_CAUSES];
     size_t skip_cause_count;
-
-    bool is_erasure; /* the action deletes one person's jobs and all derived data (erase.c) */
-    /* The dead jobs whose `failed` callback ("hook") the erasure has deleted before it could run.
-     * Their framework must still be told to clean up, for example to release their locks. */
-    jobq__id_set jobs_with_erased_hook;
 } jobq__action_run;
 
 /* ---- counting changed and skipped jobs ------------------------------------------------------- */

@@ -9,16 +9,11 @@
  * Most conditions compare one field. In addition, a bulk action leaves alone the jobs that were
  * pushed after its start, the "cutoff" (s->until_ms). That could let part of a chain escape:
  *
- *     11:00  the application pushes the chain [ExportUser(user_id=42), SendFile(path)]
- *     12:00  an operator starts to erase the jobs with user_id=42
+ *     11:00  the application pushes the chain [ExportUser, SendFile] with the tag user:42
+ *     12:00  an operator starts to delete the jobs with that tag
  *     12:01  ExportUser ends, and the chain enqueues SendFile
  *
- * SendFile is too new, and lacks the argument. Two options of the selection cover such jobs:
- *
- * - includes_late_members: the jobs of a flow (a chain, batch or graph that this library runs)
- *   count as pushed when the flow was, at 11:00.
- * - follows_origins: in a Laravel chain, SendFile names ExportUser as its "origin", and "inherits"
- *   user_id=42 from it.
+ * With includes_late_members, SendFile counts as pushed when its flow was, at 11:00.
  */
 #include "api/admin/filter.h"
 
@@ -27,7 +22,6 @@
 #include "api/admin/search.h"
 #include "core/job/id.h"
 #include "core/job/info.h"
-#include "core/job/origin.h"
 #include "orchestration/flows/format.h"
 #include "payload/arguments.h"
 #include "util/error.h"
@@ -134,9 +128,6 @@ static int64_t effective_push_time(const jobq__selection *s, const jobq_info *jo
 
     if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
         return enqueued_at_ms;
-    /* If Laravel itself runs the chain, its push time is unknown. Use the latest that matches. */
-    if (s->follows_origins && jobq__info_context(job, JOBQ__CONTEXT_ORIGIN).p)
-        return s->until_ms;
     return submission_time(job);
 }
 
@@ -157,30 +148,6 @@ static bool matches_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || age_from_ms > s->until_ms - f->newer_than_ms);
 }
 
-/* Whether the job inherits name=value from its origin. A NULL `name` matches any argument. */
-static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
-                              const char *value)
-{
-    jobq_slice origin, arguments;
-
-    if (!s->follows_origins || s->filter.hide_payloads)
-        return false;
-    origin = jobq__info_context(job, JOBQ__CONTEXT_ORIGIN);
-    if (!origin.p)
-        return false;
-    arguments.p = jobq_info_arguments(job, &arguments.n);
-    return jobq__origin_has_argument(origin, arguments, name, jobq__slice_text(value));
-}
-
-static bool has_argument(const jobq__selection *s, const jobq_info *job)
-{
-    const char *selector = s->filter.arg; /* NAME=VALUE */
-    const size_t n = strcspn(selector, "=");
-
-    return jobq__info_has_argument(job, selector) ||
-           inherits_argument(s, job, jobq__slice(selector, n), selector + n + 1);
-}
-
 static bool matches_fields(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
@@ -193,7 +160,7 @@ static bool matches_fields(const jobq__selection *s, const jobq_info *job)
         return false;
     if (f->tag && !has_tag(job, f->tag))
         return false;
-    return !f->arg || has_argument(s, job);
+    return !f->arg || jobq__info_has_argument(job, f->arg);
 }
 
 static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
@@ -203,12 +170,10 @@ static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
     return !f->worker || has_worker(job, f->worker);
 }
 
-/* Tests the filter's free text, which may be an inherited argument, an abbreviated job id, or part
- * of the job's contents. Returns 1, 0 or an error code. */
+/* Tests the filter's free text, which may be an abbreviated job id or part of the job's contents.
+ * Returns 1, 0 or an error code. */
 static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
-    if (inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
-        return 1;
     if (s->matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
         return 1;
     return jobq__job_contains(job, &s->filter, store);

@@ -47,10 +47,6 @@ typedef struct {
      * With this flag, that job still matches: the members of a chain, batch or graph count as
      * pushed when it was created. This cannot be combined with `needs_only_ids`. */
     bool includes_late_members;
-    /* For erasing a person's data. In the Laravel chain [ExportUser(42), SendArchive], the first
-     * job is the "origin" of the second. With this flag, a filter for the argument 42 matches
-     * SendArchive too. With includes_late_members, it does so even after the cutoff. */
-    bool follows_origins;
 
     /* An optional custom test and its argument. If it is set, jobq__selection_matches returns its
      * result and ignores the filter. */

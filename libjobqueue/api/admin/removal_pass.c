@@ -21,7 +21,6 @@
  */
 #include "api/admin/removal_pass.h"
 
-#include "api/admin/external_records.h"
 #include "core/job/info.h"
 #include "core/queue.h"
 #include "core/workers.h"
@@ -109,20 +108,6 @@ static int visit_reserved(jobq__removal_pass *pass, const jobq_record *job)
     return 0;
 }
 
-/* Deletes a job during an erasure (the removal of a person's data), and tells its framework, which
- * has its own records of it. The job is not batched, because the framework must not be told if a
- * worker took the job first. */
-static int delete_and_notify(jobq__removal_pass *pass, const jobq_info *job)
-{
-    const int deleted = jobq__removal_batch_delete_now(pass->batch, job->record);
-
-    if (deleted <= 0)
-        return deleted;
-    pass->found.changed++;
-    jobq__eraser_clean_up(pass->run, job);
-    return jobq__action_add_affected(pass->run, deleted);
-}
-
 /* For a dry run: counts the job as deletable or as having pending undos. */
 static int preview_deletion(jobq__removal_pass *pass, const jobq_record *job)
 {
@@ -172,8 +157,6 @@ static int visit_job(void *context, const jobq_info *job)
         return visit_reserved(pass, job->record);
     if (!is_cancel(pass) && pass->run->action->dry_run)
         return preview_deletion(pass, job->record);
-    if (pass->run->is_erasure && jobq__eraser_must_clean_up(pass->run, job))
-        return delete_and_notify(pass, job);
     return jobq__removal_batch_add(pass->batch, job->record);
 }
 

@@ -139,7 +139,7 @@ static int check_rerun(const jobq_info *job)
                                remedy);
     /* This entry names a framework that keeps state of its own for the job, such as a Laravel lock,
      * and would have to help to erase it. */
-    if (jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
+    if (jobq__info_context(job, JOBQ__CONTEXT_NO_RERUN).p)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its framework ties it to a chain, batch, chord, callback or unique "
                                "lock, which a copy would affect a second time; %s",

@@ -9,7 +9,6 @@
  * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
  */
 #include "api/admin/cancelled_batches.h"
-#include "api/admin/external_records.h"
 #include "api/operations/table.h"
 #include "core/job/origin.h"
 #include "core/queue.h"
@@ -42,34 +41,6 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
-/* Stores a notice (`reason`) that the framework `name` keeps job data outside the store, such as
- * Laravel's failed_jobs. Commands that erase jobs show it. */
-static int note_external_records(operation_call *call)
-{
-    return jobq__count_if_failed(
-        call->handle, jobq__external_records_set_notice(call->handle->store, call->name.string,
-                                                        call->reason.string));
-}
-
-/* Tells whether a search of the jobs that finished within the last `duration` can be complete. A
- * queue keeps only a limited history, and evicts the oldest jobs. Emits the name of a queue that
- * has evicted a job of that period, or "" if none has. */
-static int find_short_history(operation_call *call)
-{
-    jobq_history history;
-    int64_t now_ms = 0;
-    bool has_evicted_in_period;
-    int rc = jobq_queue_history(call->handle, /* name */ NULL, &history);
-
-    if (rc >= 0)
-        rc = jobq__store_now(call->handle->store, &now_ms);
-    if (rc < 0)
-        return rc;
-    has_evicted_in_period = now_ms - history.evicted_until_ms < call->duration.integer;
-    jobq__emit_string(call->out, NULL, has_evicted_in_period ? history.evicted_queue : "");
-    return 0;
-}
-
 /* When job A pushes job B, B gets the metadata entry "$origin", which describes A. A request to
  * erase the jobs of the user in A's arguments thus finds B too (core/job/origin.h).
  *
@@ -100,9 +71,6 @@ const jobq_operation jobq__adapter_operations[] = {
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
-    {"note_external_records", note_external_records, ONE,
-     {REQUIRED(name, STRING), NULLABLE(reason, STRING)}},
-    {"find_short_history", find_short_history, ONE, {REQUIRED(duration, DURATION)}},
     {"format_origin", format_origin, ONE,
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {0},

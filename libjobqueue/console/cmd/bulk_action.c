@@ -18,10 +18,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/admin/erase.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/workers.h"
+#include "driver/driver.h"
 #include "util/str.h"
 
 /* Counts the ids for which the library found nothing: jobs that are unknown, and flows that have no
@@ -218,14 +218,11 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
     jobq_workers_free(workers);
 }
 
-/* Matching no job usually means a mistyped filter, and is a failure. But scripts repeat two kinds
- * of deletion, which must succeed when nothing is left: "forget --older-than", and the erasure of a
- * person's data, which is "forget --state=any" with a tag, argument, group or search. */
+/* Matching no job usually means a mistyped filter, and is a failure. But scripts repeat
+ * "forget --older-than", which must succeed when nothing is left. */
 static bool may_match_nothing(const jobq__cli *cli, const jobq_action *action)
 {
-    const bool deletes_by_age = action->kind == JOBQ_ACTION_DELETE && cli->parsed.has_min_age;
-
-    return deletes_by_age || jobq__action_is_erasure(action, &cli->parsed.filter);
+    return action->kind == JOBQ_ACTION_DELETE && cli->parsed.has_min_age;
 }
 
 int jobq__bulk_run(jobq__cli *cli, const jobq__bulk_command *command)

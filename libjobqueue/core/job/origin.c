@@ -45,7 +45,7 @@ jobq_slice jobq__context_find(const jobq__header *header, const char *key)
 size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX])
 {
     static const char *const keys[JOBQ__KEPT_CONTEXT_MAX] = {
-        JOBQ__CONTEXT_ORIGIN, JOBQ__CONTEXT_CHORD, JOBQ__CONTEXT_ERASER, JOBQ__CONTEXT_RERUN_OF};
+        JOBQ__CONTEXT_ORIGIN, JOBQ__CONTEXT_CHORD, JOBQ__CONTEXT_NO_RERUN, JOBQ__CONTEXT_RERUN_OF};
     size_t count = 0;
 
     for (size_t i = 0; i < JOBQ__KEPT_CONTEXT_MAX; i++) {

@@ -21,8 +21,8 @@
 #define JOBQ__CONTEXT_ORIGIN "$origin"
 /* The id of the Celery chord that waits for the job. */
 #define JOBQ__CONTEXT_CHORD "$chord"
-/* The framework that must help to erase the job, for example because the job holds its lock. */
-#define JOBQ__CONTEXT_ERASER "$eraser"
+/* Makes `rerun` refuse the job. */
+#define JOBQ__CONTEXT_NO_RERUN "$no_rerun"
 /* "1" if the job only runs or pushes jobs that are in its payload. It is erased if they match. */
 #define JOBQ__CONTEXT_CONTAINER "$container"
 /* The id of the job that this one repeats. Erasure does not use it. */

@@ -40,24 +40,10 @@ final class QueueInternals
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void {}
 
     /**
-     * Records that the framework $name keeps failed jobs outside the store. An erasure then fails with $reason, unless
-     * its Queue has that framework's eraser. Null removes the record.
-     *
-     * @implementation-alias jobqueue_administer
+     * Makes each delete() and clear() through $queue call $listener with a list<JobInfo> of the deleted jobs, in batches.
+     * An exception stops the action, which fails with its message. Null removes the listener.
      */
-    public static function noteExternalRecords(\JobQueue\Queue $queue, string $name, ?string $reason = null): void {}
-
-    /**
-     * Makes each erasure through $queue call $erase(array $filter, array $erased, bool $dryRun), which deletes the
-     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
-     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
-     * makes the erasure fail with that message.
-     *
-     * The other closures get the JobInfo of a job whose context entry "$eraser" is $name. $listEmbedded returns the
-     * later jobs inside it, as items of pushMany(). $jobDeleted is called if the erasure has deleted it while it
-     * waited, or before its failure hook had run.
-     */
-    public static function setEraser(\JobQueue\Queue $queue, string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void {}
+    public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void {}
 
     /**
      * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.

@@ -297,8 +297,7 @@ final class Queue implements QueueInterface
 
     /**
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
-     * selects dead and cancelled jobs, and an id any finished job or flow. The state "any" with $tag, $arg, $group or $search
-     * erases a person's jobs: it also deletes their child jobs and their results in flows, and runs no callback.
+     * selects dead and cancelled jobs, and an id any finished job or flow.
      *
      * With $olderThan, the call also deletes the done jobs and flows whose retention has expired, but does not count them.
      *

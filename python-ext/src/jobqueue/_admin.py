@@ -292,10 +292,6 @@ class AdminMethods(_core.Queue):
         Without a state, a filter selects dead and cancelled jobs, while an id may name any finished
         job or flow.
 
-        To erase a person's data, combine state="any" with tag, arg, group or search, as in
-        forget(state="any", arg="customer=42"). This also deletes the child jobs of the matching
-        jobs and their results in flows, and runs no callback.
-
         Running jobs and jobs with pending undos stay. The call then deletes the rest and raises
         ActionIncomplete. without_undo=True deletes a job despite its undos, which then never run.
 

@@ -80,60 +80,22 @@ JOBQ_API const jobq_parameter *jobq_operation_parameter(const jobq_operation *op
 JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
                                 const jobq_argument *arguments, jobq_document **document_out);
 
-/* ---- erasure --------------------------------------------------------------------------------- */
+/* ---- deletions ------------------------------------------------------------------------------- */
 
-/* An erasure (see jobq_queue_apply) deletes one person's data: all jobs that match a filter such as
- * the tag user:42, and the data that derives from them. It needs a framework's help in two places:
+/* Lets a framework remove its own records of deleted jobs, such as Laravel's failed_jobs rows.
  *
- * - The framework has records of its own, such as Laravel's failed_jobs table or Celery's results.
- * - A job can be embedded in another. In the Laravel chain [Mail(42), Mail(43)], the first job has
- *   the second in its payload, so deleting the first would lose the mail to user 43. Only the
- *   framework can read that payload.
- *
- * The framework's adapter provides this help by registering a jobq_eraser. */
+ * It is called after each batch of a deletion or of jobq_queue_clear, but never in a dry run.
+ * `jobs` are the deleted jobs as they were before. A done job may be a summary without a payload.
+ * The listener may use the handle. If it cannot do all of its work, it says in `problem` what
+ * remains, and the action stops with JOBQ_ECALLBACK. */
+typedef void jobq_deletion_listener(void *user_data, const jobq_info *const *jobs, size_t count,
+                                    char problem[JOBQ_SKIP_REASON_SIZE]);
 
-/* Collects the jobs that are embedded in one outer job, during a call of `list_embedded`. */
-typedef struct jobq_embedded_jobs jobq_embedded_jobs;
-
-/* Reports one embedded job, so that the erasure can compare it with its filter. `message` has its
- * name, payload, tags and group.
- *
- * The embedded job inherits the tags and arguments of the outer job. If it derives from a different
- * job, name that job in the entry "$origin" of the message's context (doc/reference/payload.md).
- *
- * Set the message's id if the framework has assigned one. When a task fails, Celery stores its
- * error under the ids of the rest of its chain too. Erasing a dead outer job therefore also passes
- * the ids of its embedded jobs to `erase`.
- *
- * The call may change the message, which the caller frees. An invalid message fails the erasure.
- * @since 0.1 */
-JOBQ_API void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message);
-
-/* A framework's callbacks. They run in the thread of the erasure. A callback that cannot do all of
- * its work writes the reason into `problem`.
- *
- * `list_embedded` and `job_deleted` are called only for marked jobs. The adapter marks a job when
- * pushing it, by setting the entry "$eraser" of the job's context to the name in `framework`. */
-typedef struct {
-    const char *framework; /* the framework's name; borrowed */
-    /* Deletes the framework's records that match the filter's queue, name, tag, arg, group and
-     * search, or that belong to one of the erased jobs in `ids`. Returns their number. A dry run
-     * only counts them. The callback may use the queue handle. */
-    int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
-                     size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Calls jobq_embedded_jobs_add for each job that is embedded in `job`. It may be called several
-     * times for one job. If the callback is NULL or reports a problem, `job` is not deleted. */
-    void (*list_embedded)(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
-                          char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Optional. Releases the locks of a deleted job and updates its batch, as the framework would
-     * have done when the job ended. It is called if the job was still waiting, or was dead but its
-     * `failed` callback had not run yet. It is never called in a dry run. */
-    void (*job_deleted)(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE]);
-    void *user_data;
-} jobq_eraser;
-
-/* Replaces the handle's eraser with a copy of `eraser`, which may be NULL. @since 0.1 */
-JOBQ_API void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser);
+/* Replaces the handle's listener. NULL removes it. A clone starts without one. @since 0.1 */
+JOBQ_API void jobq_queue_set_deletion_listener(jobq_queue *queue, jobq_deletion_listener *listener,
+                                               void *user_data);
+/* Whether the handle has a listener. @since 0.1 */
+JOBQ_API bool jobq_queue_has_deletion_listener(const jobq_queue *queue);
 
 /* ---- diagnostics ----------------------------------------------------------------------------- */
 

@@ -33,7 +33,6 @@ typedef enum {
     JOBQ__KEY_BATCH = 'B',             /* a batch that a framework has cancelled */
     JOBQ__KEY_RESTART = 'w',           /* a request to restart some workers */
     JOBQ__KEY_LONG_WAIT = 'W',         /* when a slow queue was last reported */
-    JOBQ__KEY_EXTERNAL_RECORDS = 'e',  /* job data that a framework keeps elsewhere */
     JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* which queue has a schedule */
 
     /* Rounds */

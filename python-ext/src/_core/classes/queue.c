@@ -70,7 +70,7 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
     Py_VISIT(self->get_current_view);
     Py_VISIT((PyObject *)self->parent);
     Py_VISIT(self->execute);
-    Py_VISIT(self->eraser);
+    Py_VISIT(self->deletion_listener);
     return 0;
 }
 
@@ -79,9 +79,9 @@ static int queue_clear(core_queue *self)
     Py_CLEAR(self->on_pushed);
     Py_CLEAR(self->get_current_view);
     Py_CLEAR(self->execute);
-    if (self->eraser) {
-        jobq_queue_set_eraser(self->queue, NULL);
-        Py_CLEAR(self->eraser);
+    if (self->deletion_listener) {
+        jobq_queue_set_deletion_listener(self->queue, NULL, NULL);
+        Py_CLEAR(self->deletion_listener);
     }
     return 0;
 }
@@ -166,10 +166,8 @@ core_queue *core_queue_clone(core_queue *self)
         Py_DECREF(copy);
         return NULL;
     }
-    if (self->eraser) {
-        /* Copy the framework's callbacks for erasing jobs (eraser.c). This cannot fail, because the
-         * same arguments were accepted for `self`. */
-        Py_XDECREF(core_queue_set_eraser(copy, self->eraser));
+    if (self->deletion_listener) {
+        Py_XDECREF(core_queue_set_deletion_listener(copy, self->deletion_listener));
     }
     return copy;
 }
@@ -245,7 +243,7 @@ static PyMethodDef methods[] = {
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
     {"_schedule", METHOD(core_queue_schedule), METH_VARARGS, NULL},
     {"_administer", METHOD(core_queue_administer), METH_VARARGS, NULL},
-    {"_set_eraser", METHOD(core_queue_set_eraser), METH_VARARGS, NULL},
+    {"_set_deletion_listener", METHOD(core_queue_set_deletion_listener), METH_O, NULL},
     {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},

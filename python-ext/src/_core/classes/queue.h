@@ -46,9 +46,8 @@ struct core_queue {
     /* NULL, or a callable that returns a view if the application has a transaction open, and
      * otherwise None. Job.add_members() uses it to add jobs to a batch inside that transaction. */
     PyObject *get_current_view;
-    /* NULL, or (framework name, object). Queue.forget() calls the object to erase what the
-     * framework has stored about a job, such as Celery's result (eraser.c). */
-    PyObject *eraser;
+    /* NULL, or the function that receives each list of deleted jobs (deletion.c). */
+    PyObject *deletion_listener;
 
     /* Set only in a view (view.c): */
     core_queue *parent; /* the Queue on which using() was called */
@@ -136,8 +135,8 @@ PyObject *core_queue_view(core_queue *self, PyObject *args);
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
 /* Returns whether `dsn` names the SQL database that holds the store (view.c). */
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
-/* Sets self->eraser (eraser.c). */
-PyObject *core_queue_set_eraser(core_queue *self, PyObject *args);
+/* Sets self->deletion_listener (deletion.c). */
+PyObject *core_queue_set_deletion_listener(core_queue *self, PyObject *listener);
 /* Runs the administrative operation that the first argument names (admin.c). */
 PyObject *core_queue_administer(core_queue *self, PyObject *args);
 /* Answers one HTTP request for the dashboard (dashboard.c). */

@@ -154,7 +154,7 @@ def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> di
     if is_container:
         context["$container"] = "1"
     if is_container or any(call.canvas.values()) or signature_key in body:
-        context["$eraser"] = FRAMEWORK
+        context["$no_rerun"] = FRAMEWORK
         if chord := find_chord(headers, call.args, call.canvas):
             context["$chord"] = chord.id
     return context

@@ -31,7 +31,6 @@ from ..errors import StoreError
 from ..records import Event, JobInfo
 from ..worker import Worker
 from . import _settings
-from ._erasure import note_result_backend
 from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
@@ -164,10 +163,9 @@ class CeleryWorker(Worker):
         self._has_registered_tasks = True
 
     def _save_settings(self, queues: list[str]) -> None:
-        """Saves the rate limits in the store, and notes there whether a result backend exists."""
+        """Saves the rate limits in the store."""
         try:
             store_rate_limits(self.app, self.queue, queues)
-            note_result_backend(self.app)
             remove_former_rate_limits(self.app, self.queue, queues)
         except StoreError:
             self.timer.call_after(_SAVE_RETRY_SECONDS, self._save_settings_when_ready, (queues,))

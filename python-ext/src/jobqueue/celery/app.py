@@ -15,8 +15,6 @@ from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
 from ._control import Control
-from ._erasure import Eraser
-from ._push import FRAMEWORK
 from ._settings import open_store, starts_per_second
 from ._transport import Transport, push_flags
 
@@ -60,7 +58,6 @@ class CeleryMixin(_Base):
     def queue(self) -> Queue:
         """The Queue that holds the tasks. Raises ImproperlyConfigured if no store is configured."""
         queue = open_store(self)
-        queue._set_eraser(FRAMEWORK, Eraser(self))  # lets forget() erase Celery's results too
         return queue
 
     def create_worker(self) -> BaseWorker:
