@@ -1269,7 +1269,7 @@ final class Queue implements QueueInterface
      * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
+    public function delete(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
 
     /**
      * Cancels jobs, and returns their number. A waiting job becomes dead with the reason "cancelled". For a running job,

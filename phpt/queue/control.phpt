@@ -1,5 +1,5 @@
 --TEST--
-Queue::pause, resume, restartWorkers, cancel, clear, forget (rules L1, L2, L3, F4)
+Queue::pause, resume, restartWorkers, cancel, clear, delete (rules L1, L2, L3, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -67,19 +67,19 @@ show('backlog', $queue->stats('mail')->backlog);
 show('cancelled', $queue->stats('mail')->cancelled);
 print_exception(fn () => $queue->clear(''));
 
-// forget() by age includes cancelled jobs.
-show('pruned in a dry run', $queue->forget(dryRun: true, olderThan: 0));
-show('pruned if older than an hour', $queue->forget(olderThan: 3600));
-show('pruned at any age', $queue->forget(olderThan: 0));
-show('pruned again', $queue->forget(olderThan: 0));
-print_exception(fn () => $queue->forget(olderThan: -1));
+// delete() by age includes cancelled jobs.
+show('pruned in a dry run', $queue->delete(dryRun: true, olderThan: 0));
+show('pruned if older than an hour', $queue->delete(olderThan: 3600));
+show('pruned at any age', $queue->delete(olderThan: 0));
+show('pruned again', $queue->delete(olderThan: 0));
+print_exception(fn () => $queue->delete(olderThan: -1));
 // Flags must be booleans; truthy values are rejected.
 foreach ([-1, 'no', 0, null] as $flag) {
-    print_exception(fn () => $queue->forget(all: true, dryRun: $flag));
+    print_exception(fn () => $queue->delete(all: true, dryRun: $flag));
 }
 print_exception(fn () => $queue->cancel('x', hard: 1));
 print_exception(fn () => $queue->retry(all: 'no'));
-// forget() by age deletes more than one page of finished jobs whose retention has expired.
+// delete() by age deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 $queue->push('retained', 0, queue: 'keep');
 (new Worker($queue, processes: 0, output: 'quiet', keepDone: 2, memory: 0))
@@ -88,7 +88,7 @@ $queue->push('retained', 0, queue: 'keep');
     ->run('keep', stopWhenEmpty: true);
 // The summaries of recent jobs are listed too, but have no payload.
 $retained = fn () => array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null);
-for ($i = 0; $i < 600 && $queue->forget(olderThan: 3600) === 0 && count($retained()) > 1; $i++) {
+for ($i = 0; $i < 600 && $queue->delete(olderThan: 3600) === 0 && count($retained()) > 1; $i++) {
     usleep(50_000);
 }
 show('done jobs left', array_column($retained(), 'name'));
@@ -127,10 +127,10 @@ pruned if older than an hour: 0
 pruned at any age: 1
 pruned again: 0
 ValueError: olderThan must be a number of seconds, 0 or more
-TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, int given
-TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, string given
-TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, int given
-TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, null given
+TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool, int given
+TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool, string given
+TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool, int given
+TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #16 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #14 ($all) must be of type bool, string given
 done jobs left: ["retained"]

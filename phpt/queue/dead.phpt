@@ -1,5 +1,5 @@
 --TEST--
-Listing, retrying and deleting dead jobs with jobs(), retry() and forget(): pagination, filters and invalid requests (rules F1, F4)
+Listing, retrying and deleting dead jobs with jobs(), retry() and delete(): pagination, filters and invalid requests (rules F1, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -23,8 +23,8 @@ show('dead in two', $queue->stats('two')->dead);
 
 print_exception(fn () => $queue->retry());
 print_exception(fn () => $queue->retry([]));
-print_exception(fn () => $queue->forget([], queue: 'one'));
-print_exception(fn () => $queue->forget([])); // an empty list must not select all jobs
+print_exception(fn () => $queue->delete([], queue: 'one'));
+print_exception(fn () => $queue->delete([])); // an empty list must not select all jobs
 print_exception(fn () => $queue->retry('x', name: 'a'));
 show('retried in a dry run', $queue->retry(name: 'a', dryRun: true));
 show('ready', $queue->stats('one')->ready);
@@ -35,7 +35,7 @@ show('state', $info->state);
 show('failures', $info->failures);
 show('payload', $info->payload);
 try {
-    $queue->forget([$ids[2], 'unknown', $ids[0]]);
+    $queue->delete([$ids[2], 'unknown', $ids[0]]);
 } catch (JobQueue\NotFound $e) {
     echo $e->getMessage(), ' ', var_export($e->ids === ['unknown', $ids[0]], true), "\n";
 }
@@ -58,7 +58,7 @@ try {
         === "no job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
 echo exception_class(fn () => $queue->retry(all: true)), "\n";
-show('forgotten', $queue->forget(all: true));
+show('forgotten', $queue->delete(all: true));
 show('ready', count($queue->jobs('two', State::Ready)));
 // A job cannot be retried after its retention has expired, even before it is purged (rule F4)
 $brief = new Queue($dsn, ['keepDead' => 0.001]);

@@ -1,5 +1,5 @@
 --TEST--
-Queue::workers lists live workers, doctor runs health checks, and forget deletes dead jobs (rules N4, N5, F4)
+Queue::workers lists live workers, doctor runs health checks, and delete removes dead jobs (rules N4, N5, F4)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
@@ -47,13 +47,13 @@ work($worker, 'default,other');
 echo implode("\n", ledger($dsn)), "\n";
 show('workers after the run', $queue->workers());
 
-show('deleted in a dry run', $queue->forget(all: true, dryRun: true));
-show('deleted by queue', $queue->forget(queue: 'other'));
-show('deleted by reason', $queue->forget(reason: 'crashed'));
-show('deleted by age', $queue->forget(olderThan: 3600));
-show('deleted with all', $queue->forget(all: true));
-show('deleted with all again', $queue->forget(all: true));
-print_exception(fn () => $queue->forget(reason: 'because'));
+show('deleted in a dry run', $queue->delete(all: true, dryRun: true));
+show('deleted by queue', $queue->delete(queue: 'other'));
+show('deleted by reason', $queue->delete(reason: 'crashed'));
+show('deleted by age', $queue->delete(olderThan: 3600));
+show('deleted with all', $queue->delete(all: true));
+show('deleted with all again', $queue->delete(all: true));
+print_exception(fn () => $queue->delete(reason: 'because'));
 
 $findings = array_values(array_filter($queue->doctor(), fn ($finding) => $finding['check'] !== 'durability')); // test servers are not configured for durability
 echo json_encode(array_keys($findings[0])), ' ', in_array('problem', array_column($findings, 'severity'), true) ? 'unhealthy' : 'healthy', "\n";

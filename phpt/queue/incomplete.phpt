@@ -8,7 +8,7 @@ $queue = new JobQueue\Queue('memory:');
 $queue->pushMany([['mail', 1], ['mail', 2], ['mail', 3]]);
 $running = $queue->reserve();
 try {
-    $queue->forget(state: 'any', name: 'mail');
+    $queue->delete(state: 'any', name: 'mail');
 } catch (JobQueue\ActionIncomplete $e) {
     echo "$e->affected $e->skipped\n", $e->getMessage(), "\n";
 }

@@ -37,13 +37,13 @@ foreach ([store(), 'memory:'] as $dsn) {
     $seen = [];
     for ($after = null; $page = $queue->jobs('dead', 'dead', limit: 10, after: $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
-        echo 'forgotten: ', $queue->forget([end($page)->id, end($page)->id]), "\n"; // a repeated id counts once
+        echo 'forgotten: ', $queue->delete([end($page)->id, end($page)->id]), "\n"; // a repeated id counts once
     }
     echo implode(', ', $seen), "\n";
     show('dead', $queue->stats('dead')->dead);
     print_exception(fn () => (new Queue($dsn))->jobs('dead', 'dead', after: 'dead01'));
     print_exception(fn () => $queue->jobs('dead', 'dead', after: 'never'));
-    print_exception(fn () => $queue->forget(['never', 'never']));
+    print_exception(fn () => $queue->delete(['never', 'never']));
 }
 ?>
 --EXPECT--

@@ -45,7 +45,7 @@ async def test_async_variants(dsn: str) -> None:
         assert [
             info.id for info in await queue.ajobs(state="dead", reason="failed_by_handler")
         ] == [id]
-        assert await queue.aretry(id) == 1 and await queue.aforget(all=True) == 0
+        assert await queue.aretry(id) == 1 and await queue.adelete(all=True) == 0
         assert "mail" in await queue.aqueues() and len(await queue.aworkers()) >= 0
 
 

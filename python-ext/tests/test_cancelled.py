@@ -74,7 +74,7 @@ def test_a_retry_must_ask_for_them(mixed: Queue, selection: Any, retried: list[s
 
 
 def test_a_deletion_includes_them(mixed: Queue) -> None:
-    assert mixed.forget(all=True) == 2
+    assert mixed.delete(all=True) == 2
     assert mixed.stats("default").cancelled == 0
 
 

@@ -66,15 +66,15 @@ def test_cancelling_selects_waiting_jobs_by_default(mixed: Queue) -> None:
 
 @pytest.mark.smoke
 def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
-    assert mixed.forget(state="any", tag="user:4", dry_run=True) == 5
+    assert mixed.delete(state="any", tag="user:4", dry_run=True) == 5
     with pytest.raises(ActionIncomplete, match="5 deleted, 1 skipped: running jobs") as raised:
-        mixed.forget(state="any", tag="user:4")
+        mixed.delete(state="any", tag="user:4")
     assert (raised.value.affected, raised.value.skipped) == (5, 1)
     assert states(mixed.jobs(tag="user:4")) == ["reserved"]
     assert states(mixed.jobs(tag="user:42")) == STATES
 
 
-@pytest.mark.parametrize("action", ["cancel", "forget"])
+@pytest.mark.parametrize("action", ["cancel", "delete"])
 def test_no_job_of_a_limited_group_is_missed(store: Queue, action: str) -> None:
     store.limit("default", "shop", concurrency=1)
     store.push_many([("mail", i, {"group": "shop"}) for i in range(900)])
@@ -88,7 +88,7 @@ def test_no_job_of_a_limited_group_is_missed(store: Queue, action: str) -> None:
 def test_an_action_covers_many_pages_and_batches(store: Queue) -> None:
     store.push_many([("odd" if i % 2 else "even", i, {"delay": 600}) for i in range(1000)])
     assert store.retry(state="delayed", name="odd") == 500
-    assert store.forget(state="waiting", name="even") == 500
+    assert store.delete(state="waiting", name="even") == 500
     assert store.stats("default").backlog == 500
 
 
@@ -123,7 +123,7 @@ def test_large_payloads_are_selected_by_size(store: Queue) -> None:
     store.push("mail", "x" * 900, id="small")
     store.push("mail", "x" * 1100, id="large")
     assert ids(store.jobs(larger_than=1000)) == ["large"]
-    assert store.forget(state="waiting", larger_than=1000) == 1
+    assert store.delete(state="waiting", larger_than=1000) == 1
     assert ids(store.jobs()) == ["small"]
 
 
@@ -132,8 +132,8 @@ def test_ids_are_limited_to_a_state(queue: Queue) -> None:
     with pytest.raises(NotFound):
         queue.retry(job_id, state="dead")
     with pytest.raises(NotFound):
-        queue.forget(job_id)
-    assert queue.forget(job_id, state="waiting") == 1
+        queue.delete(job_id)
+    assert queue.delete(job_id, state="waiting") == 1
 
 
 def test_a_retained_job_is_listed_once_with_its_result(queue: Queue) -> None:
@@ -176,10 +176,10 @@ def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]
         ("cancel", {"all": True, "hard": True}, "running or any"),
         ("cancel", {"state": "dead"}, "only waiting and running"),
         ("cancel", {"reason": "expired"}, "only to dead jobs"),
-        ("forget", {"state": "any"}, 'option "all"'),
-        ("forget", {"state": "any", "search": ""}, "1 to 256 bytes"),
-        ("forget", {"state": "waiting", "tags": "a"}, "unexpected keyword argument 'tags'"),
-        ("forget", {"state": "waiting", "ids": []}, "the list is empty"),
+        ("delete", {"state": "any"}, 'option "all"'),
+        ("delete", {"state": "any", "search": ""}, "1 to 256 bytes"),
+        ("delete", {"state": "waiting", "tags": "a"}, "unexpected keyword argument 'tags'"),
+        ("delete", {"state": "waiting", "ids": []}, "the list is empty"),
         ("retry", {"state": "waiting"}, "retrying or delayed, got waiting"),
     ],
 )
@@ -211,7 +211,7 @@ def test_cancelled_jobs_occupy_no_capacity(store: Queue) -> None:
     store.push("mail")
     cancelled = ids(store.jobs(state="dead", reason="cancelled"))
     assert store.retry(cancelled[:5]) == 5
-    assert store.forget(cancelled[5:10]) == 5
+    assert store.delete(cancelled[5:10]) == 5
     assert fill(store) == 24
 
 
@@ -356,7 +356,7 @@ def test_retrying_lists_the_jobs_that_wait_after_a_failure(broken: Queue) -> Non
     assert "sending" in broken.find("step").log
 
 
-@pytest.mark.parametrize(("action", "count"), [("retry", 2), ("cancel", 3), ("forget", 3)])
+@pytest.mark.parametrize(("action", "count"), [("retry", 2), ("cancel", 3), ("delete", 3)])
 def test_an_action_on_retries_leaves_other_delayed_jobs(
     broken: Queue, action: str, count: int
 ) -> None:

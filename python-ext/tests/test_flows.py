@@ -130,7 +130,7 @@ def test_catch_gets_the_failure_of_a_deleted_job_in_another_queue(store: Queue) 
     )
     Worker(store, tasks=[bad], processes=0, output="quiet").run(["other"], stop_when_empty=True)
     job_id = store.jobs(state="dead")[0].id
-    assert store.forget(job_id) == 1
+    assert store.delete(job_id) == 1
     job, flow = store.reserve("alerts"), store.find_flow(id)
     assert job and flow
     failure = {"key": "pay", "name": "bad", "error": "RuntimeError: no", "job_id": job_id}

@@ -142,9 +142,9 @@ def test_jobs_are_deleted(store: Store) -> None:
     store.fill()
     with Queue(store.dsn) as queue:
         assert queue.clear("default") == 3 * JOBS
-        assert queue.forget(dead)
-        assert queue.forget(queue="other") == JOBS
-        assert queue.forget(older_than=0.001) == JOBS
+        assert queue.delete(dead)
+        assert queue.delete(queue="other") == JOBS
+        assert queue.delete(older_than=0.001) == JOBS
 
 
 def test_the_sources_of_new_jobs_are_stopped(store: Store) -> None:
@@ -179,4 +179,4 @@ def test_producers_leave_room_for_draining(store: Store) -> None:
                     produce()
         drain(queue)
         assert queue.stats("default").backlog == 0
-        assert queue.forget(all=True) == JOBS
+        assert queue.delete(all=True) == JOBS

@@ -78,7 +78,7 @@ def test_capacity(queue: Queue) -> None:
     job.fail("no")
     with pytest.raises(QueueFull):
         queue.push("a", queue="mail")
-    assert queue.forget(all=True) == 1
+    assert queue.delete(all=True) == 1
 
     def can_push() -> bool:
         try:

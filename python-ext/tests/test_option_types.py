@@ -97,8 +97,8 @@ def test_boolean_arguments(queue: Queue) -> None:
     """Without type checks, retry(all="no") would retry every dead job."""
     calls: list[tuple[str, Any]] = [
         ("all", lambda: queue.retry(all="no")),  # type: ignore[arg-type]
-        ("all", lambda: queue.forget(all="no")),  # type: ignore[arg-type]
-        ("dry_run", lambda: queue.forget(all=True, dry_run="yes")),  # type: ignore[arg-type]
+        ("all", lambda: queue.delete(all="no")),  # type: ignore[arg-type]
+        ("dry_run", lambda: queue.delete(all=True, dry_run="yes")),  # type: ignore[arg-type]
         ("dry_run", lambda: queue.cancel(all=True, dry_run=0)),  # type: ignore[arg-type]
         ("hard", lambda: queue.cancel("x", hard="no")),  # type: ignore[arg-type]
     ]
@@ -131,7 +131,7 @@ STRINGS = "a string or an iterable of strings"
         (lambda q: q.retry(reason=5), "reason", STRING),
         (lambda q: q.retry(5), "ids", STRINGS),
         (lambda q: q.retry([5]), "ids", STRING),
-        (lambda q: q.forget(5), "ids", STRINGS),
+        (lambda q: q.delete(5), "ids", STRINGS),
         (lambda q: q.reserve(5), "queues", STRINGS),
         (lambda q: q.reserve([5]), "queues", STRING),
         (lambda q: Worker(q).run(5), "queues", STRINGS),

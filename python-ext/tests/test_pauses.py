@@ -139,7 +139,7 @@ def test_pause_covers_a_job_that_is_already_admitted(queue: Queue, drain: Drain)
     assert drain() == [1, 2, 3]
 
 
-@pytest.mark.parametrize("action", ["resume", "cancel", "forget", "replace"])
+@pytest.mark.parametrize("action", ["resume", "cancel", "delete", "replace"])
 def test_ordered_group_waits_for_its_paused_job(queue: Queue, drain: Drain, action: str) -> None:
     queue.limit("default", "shop", ordered=True)
     queue.pause("default", name="mail")
@@ -153,8 +153,8 @@ def test_ordered_group_waits_for_its_paused_job(queue: Queue, drain: Drain, acti
         queue.resume("default", name="mail")
     elif action == "cancel":
         queue.cancel(held)
-    elif action == "forget":
-        queue.forget(name="mail", state="waiting")
+    elif action == "delete":
+        queue.delete(name="mail", state="waiting")
     else:
         queue.push("mail", 1, group="elsewhere", unique="key", on_duplicate="replace")
     assert drain() == ([1, 2] if action == "resume" else [2])
@@ -248,7 +248,7 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
     assert [(row["name"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
 
 
-@pytest.mark.parametrize("action", ["cancel", "forget"])
+@pytest.mark.parametrize("action", ["cancel", "delete"])
 def test_action_reports_a_later_member_of_a_chain(queue: Queue, action: str) -> None:
     """Checks rule F7."""
     tagged: Any = ("mail", None, {"tags": ["shop"]})

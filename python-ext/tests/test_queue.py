@@ -399,7 +399,7 @@ def test_doctor_counts_reserve_calls_as_a_worker(queue: Queue, dsn: str) -> None
     assert problems() == []
 
 
-def test_retry_forget_and_flush(queue: Queue) -> None:
+def test_retry_delete_and_flush(queue: Queue) -> None:
     """Rule F4: dead jobs are selected by id or by filter."""
     ids = make_dead_jobs(queue, 4)
     make_dead_jobs(queue, 1, "b")
@@ -410,21 +410,21 @@ def test_retry_forget_and_flush(queue: Queue) -> None:
     with pytest.raises(ValueError):
         queue.retry()
     with pytest.raises(ValueError):
-        queue.forget(ids[:1], all=True)
-    for method in (queue.retry, queue.forget):  # an empty list never selects all jobs
+        queue.delete(ids[:1], all=True)
+    for method in (queue.retry, queue.delete):  # an empty list never selects all jobs
         with pytest.raises(ValueError, match="ids: the list is empty"):
             method([], queue="default")
     assert queue.retry(ids[0], dry_run=True) == 1 and queue.stats("default").dead == 5
     assert queue.retry(ids[0]) == 1
     with pytest.raises(NotFound) as caught:
-        queue.forget([ids[1], "unknown"])
+        queue.delete([ids[1], "unknown"])
     assert caught.value.ids == ["unknown"] and queue.stats("default").dead == 3
     assert queue.retry(name="a", older_than=3600) == 0
     assert queue.retry(name="a") == 2
     assert (
-        queue.forget(all=True, dry_run=True) == 1
-        and queue.forget(name="missing") == 0
-        and queue.forget(all=True) == 1
+        queue.delete(all=True, dry_run=True) == 1
+        and queue.delete(name="missing") == 0
+        and queue.delete(all=True) == 1
         and queue.jobs(state="dead") == []
     )
 
@@ -485,7 +485,7 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert found is not None and found.reason == "cancelled"
     assert queue.push_many([("c", None), ("c", None, {"delay": 5})]) and queue.clear("default") >= 2
     assert queue.stats("default").backlog == 0 and queue.stats("default").cancelled == 1
-    assert queue.forget(older_than=3600) == 0 and queue.forget(dry_run=True, older_than=0) <= 1
+    assert queue.delete(older_than=3600) == 0 and queue.delete(dry_run=True, older_than=0) <= 1
 
 
 def test_cancel_counts_the_ids_that_it_cancels(queue: Queue) -> None:

@@ -975,7 +975,7 @@ def test_jobs_do_not_leak_memory(queue: Queue) -> None:
             worker.queue.push_many([("fails", {"a": [1, b"x"]}), ("async",), ("invoice.send", [])])
             for name in ("mail", "default", "default", "default"):
                 assert worker.run_next(name)
-            worker.queue.forget(all=True)
+            worker.queue.delete(all=True)
         gc.collect()
         return sys.getallocatedblocks()
 

@@ -17,7 +17,7 @@ final class BulkActions extends Benchmark
             if ($state === 'dead') {
                 $this->timeWorker($dsn, 'fail', ['bench']);
             }
-            $this->measure("delete_$state", fn() => $this->apply($dsn, 'forget', $state, $jobs));
+            $this->measure("delete_$state", fn() => $this->apply($dsn, 'delete', $state, $jobs));
         }
         $this->call('push_alternating_tags', $dsn = $this->fresh(), 2 * ($jobs = $this->scaled(20_000)));
         $this->measure('cancel', fn() => $this->apply($dsn, 'cancel', 'ready', $jobs));

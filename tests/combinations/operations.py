@@ -105,7 +105,7 @@ class Operator:
         steps, unlisted = [], set()
         try:
             steps = self.queue.steps(job.id)
-            self.queue.forget(job.id, state="any", dry_run=True)
+            self.queue.delete(job.id, state="any", dry_run=True)
         except NotFound:
             pass
         except ActionIncomplete as refusal:
@@ -406,10 +406,10 @@ class Operator:
     def do_forget(self, pick):
         job = pick_from(self.jobs("dead", "waiting"), pick)
         state = "dead" if job.state == "dead" else "waiting"
-        return self.act_on_job("delete", job, lambda: self.queue.forget(job.id, state=state))
+        return self.act_on_job("delete", job, lambda: self.queue.delete(job.id, state=state))
 
     def do_forget_all(self, filter, state):
-        call = partial(self.queue.forget, state=state, **filter)
+        call = partial(self.queue.delete, state=state, **filter)
         earlier = {job.id for job in self.jobs("waiting", "dead")}
         count, error = self.act_on_filter(
             "delete", filter, state or "dead", call, with_cancelled=state != "dead"

@@ -204,14 +204,14 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("timeouts", "timeout", overriding("push", tries=3)),
     ("action_is_complete", "cancel", ignoring("cancel", True)),
     ("action_is_complete", "cancel_paused", overriding("cancel", "tag", dry_run=True)),
-    ("action_is_complete", "delete", ignoring("forget", 0)),
+    ("action_is_complete", "delete", ignoring("delete", 0)),
     ("action_is_complete", "retry", ignoring("retry", 0)),
     ("failure_has_reason", "cancel", raising("cancel", NotFound("no such job"))),
     ("counts", "cancel_paused", following("cancel", lambda queue, count: count - 1)),
     ("counts", "retry", following("retry", lambda queue, count: count + 1)),
     ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
     ("stays_removed", "cancel_paused", HidingQueue),
-    ("erasure_leaves_no_derived_job", "erase", overriding("forget", "group", state="waiting")),
+    ("erasure_leaves_no_derived_job", "erase", overriding("delete", "group", state="waiting")),
     ("cancelling_makes_room", "full", raising("push", QueueFull("the queue is full"))),
     ("worker_pause", "pause_host", following("reserve", lambda queue, job: True)),
     ("unknown_worker", "restart", ignoring("restart_workers")),
@@ -229,11 +229,11 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("flow_order", "chain", replacing("chain", Queue.batch)),
     ("flow_end", "chain", overriding("chain", then=None)),
     ("steps_run_once", "steps", overriding("retry", "reason", fresh=True)),
-    ("everything_or_nothing", "delete_saga", overriding("forget", without_undo=True)),
+    ("everything_or_nothing", "delete_saga", overriding("delete", without_undo=True)),
     ("cancelled_job_is_undone", "cancel_saga", ignoring("cancel", True)),
     ("giving_up_undoes", "failed_undo", following("jobs", show_as_cancelled)),
     ("calls_are_undone", "failed_undo_of_call", following("steps", hide_undos)),
-    ("leftovers", "chain", ignoring("forget", 0)),
+    ("leftovers", "chain", ignoring("delete", 0)),
 ]
 
 
@@ -286,15 +286,15 @@ def test_check_notices_repeated_run(check, tmp_path):
 
 def push_again(queue, ids):
     jobs = list(map(queue.find, ids))
-    queue.forget(ids, state="waiting")
+    queue.delete(ids, state="waiting")
     for each in jobs:
         queue.push(each.name, each.payload, id=each.id, queue="b")
 
 
 # Each follows a correct move, and gets the ids of the ready jobs.
 MOVE_DEFECTS = [
-    ("not_lost", lambda queue, ids: queue.forget(ids, state="waiting")),
-    ("move_is_complete", lambda queue, ids: queue.forget(ids[0], state="waiting")),
+    ("not_lost", lambda queue, ids: queue.delete(ids, state="waiting")),
+    ("move_is_complete", lambda queue, ids: queue.delete(ids[0], state="waiting")),
     ("move_keeps_jobs", lambda queue, ids: queue.retry(state="delayed")),
     ("due_order", lambda queue, ids: push_again(queue, ids[::-1])),
 ]

@@ -221,13 +221,13 @@ class Trial(Operator):
         for limit in self.queue.limits():
             subject = {key: limit[key] for key in ("name", "group", "tag", "arg")}
             self.queue.remove_limit(limit["queue"], **subject)
-        self.queue.forget(state="any", all=True, without_undo=True)
+        self.queue.delete(state="any", all=True, without_undo=True)
         for flow in self.all_flows():
-            self.queue.forget(flow.id)
+            self.queue.delete(flow.id)
         for queue in QUEUES:
             self.fill_and_cancel(queue)
         self.run_until_idle()
-        self.queue.forget(state="any", all=True)
+        self.queue.delete(state="any", all=True)
         self.compare_counts()
         self.close()
         if leftovers := self.store.leftovers():

@@ -137,7 +137,7 @@ class Application:
                 queue.retry(job.id)
             except ValueError as error:
                 assert "is cancelled, which is final" in str(error)
-                queue.forget(job.id)
+                queue.delete(job.id)
         return len(dead)
 
     def produce(self) -> None:

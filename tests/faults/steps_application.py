@@ -307,7 +307,7 @@ class StepsApplication(Application):
         for job in queue.jobs(state="dead", reason="any", limit=1000):
             self.log("dead", id=job.id, reason=job.reason, error=job.last_error)
             with suppress(NotFound):  # in the soak test, its retention can expire at this moment
-                queue.forget(job.id)
+                queue.delete(job.id)
 
 
 class StepsFleet(Fleet):

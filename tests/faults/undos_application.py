@@ -151,7 +151,7 @@ class UndosApplication(StepsApplication):
             "cancel flow": lambda: queue.cancel(job.flow_id or job.id, hard=hard),
             "cancel by filter": lambda: queue.cancel(tag=tag, state="any", hard=hard),
             "run now": lambda: queue.retry(tag=tag, state="delayed"),
-            "delete": lambda: queue.forget(job.id, state="waiting"),
+            "delete": lambda: queue.delete(job.id, state="waiting"),
         }
         of_dead: dict[str, Callable[[], object]] = {
             "cancel dead": lambda: queue.cancel(job.id),
@@ -160,7 +160,7 @@ class UndosApplication(StepsApplication):
             "retry from step": lambda: queue.retry(job.id, step=step),
             "retry flow": lambda: queue.retry(job.flow_id or job.id, fresh=fresh),
             "retry by filter": lambda: queue.retry(tag=tag, fresh=fresh),
-            "delete dead": lambda: queue.forget(job.id),
+            "delete dead": lambda: queue.delete(job.id),
         }
         name, action = random.choice(list((of_dead if state == "dead" else of_unfinished).items()))
         self.log("acting", id=job.id, action=name, tag=tag)
@@ -234,7 +234,7 @@ class UndosApplication(StepsApplication):
 def pending_undos(queue: Queue, id: str, steps: list[StepInfo]) -> list[str]:
     """Includes the steps that are not listed, because a retry may have discarded them (S20)."""
     with suppress(ActionIncomplete):
-        queue.forget(id, dry_run=True)
+        queue.delete(id, dry_run=True)
         return []
     listed = {step.name for step in steps}
     return [s.name for s in steps if s.has_pending_undo] + [n for n in EFFECTS if n not in listed]

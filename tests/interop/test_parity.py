@@ -102,11 +102,11 @@ def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: 
     ("method", "arguments", "command", "error"),
     [
         ("retry", {}, "retry", "ValueError"),
-        ("forget", {}, "forget", "ValueError"),
-        ("forget", {"ids": "a", "name": "mail"}, "forget a --name=mail", "ValueError"),
-        ("forget", {"ids": "missing"}, "forget missing", "NotFound"),
+        ("delete", {}, "forget", "ValueError"),
+        ("delete", {"ids": "a", "name": "mail"}, "forget a --name=mail", "ValueError"),
+        ("delete", {"ids": "missing"}, "forget missing", "NotFound"),
         ("retry", {"ids": "a"}, "retry a", "DuplicateJob"),
-        ("forget", {"reason": "typo"}, "forget --reason=typo", "ValueError"),
+        ("delete", {"reason": "typo"}, "forget --reason=typo", "ValueError"),
         ("jobs", {"state": "dead", "after": "a"}, "failed --after=a", "ValueError"),
     ],
 )
@@ -123,12 +123,12 @@ def test_errors(
 @sqlite_only
 @pytest.mark.parametrize("call", [python, php])
 def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
-    assert call(dsn, "forget", ids="a\0b")["error"] == "ValueError"
+    assert call(dsn, "delete", ids="a\0b")["error"] == "ValueError"
     assert call(dsn, "retry", all=True)["error"] == "DuplicateJob"
     assert [job.id for job in queue.jobs(state="dead")] == ["a"]
     assert cli(dsn, "retry", "--all").returncode == 1
     assert cli(dsn, "forget", "--all", "--dry-run").stdout == "1 would be forgotten\n"
-    assert call(dsn, "forget", all=True) == 1
+    assert call(dsn, "delete", all=True) == 1
 
 
 @sqlite_only
@@ -176,8 +176,8 @@ def run_failure_hooks(queue: Queue) -> list[str]:
 
 def test_prune_deletes_only_the_hooks_of_deleted_jobs(queue: Queue) -> None:
     """Each dead job has a pending internal job that fires job.failed in a worker."""
-    queue.forget(["a", "c"])
-    queue.forget(older_than=3600)
+    queue.delete(["a", "c"])
+    queue.delete(older_than=3600)
     assert run_failure_hooks(queue) == ["b"]
 
 

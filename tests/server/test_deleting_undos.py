@@ -62,12 +62,12 @@ def assert_can_be_undone(queue: Queue, job_id: str) -> None:
 
 
 DELETIONS: dict[str, tuple[str, Callable[..., int]]] = {
-    "ids": ("dead", lambda queue, **options: queue.forget(stored(queue), **options)),
-    "dead": ("dead", lambda queue, **options: queue.forget(all=True, **options)),
-    "waiting": ("delayed", lambda queue, **options: queue.forget(state="waiting", **options)),
-    "erasure": ("ready", lambda queue, **options: queue.forget(state="any", tag="ada", **options)),
+    "ids": ("dead", lambda queue, **options: queue.delete(stored(queue), **options)),
+    "dead": ("dead", lambda queue, **options: queue.delete(all=True, **options)),
+    "waiting": ("delayed", lambda queue, **options: queue.delete(state="waiting", **options)),
+    "erasure": ("ready", lambda queue, **options: queue.delete(state="any", tag="ada", **options)),
     "clear": ("ready", lambda queue, **options: queue.clear("default", **options)),
-    "prune": ("dead", lambda queue, **options: queue.forget(older_than=0, **options)),
+    "prune": ("dead", lambda queue, **options: queue.delete(older_than=0, **options)),
 }
 
 
@@ -89,14 +89,14 @@ def test_done_job_is_deleted(dsn: str) -> None:
     queue = Queue(dsn, keep_done=3600)
     queue.push("order", id="saga")
     start(queue).done()
-    assert queue.forget(state="done", dry_run=True) == 1
-    assert queue.forget("saga") == 1
+    assert queue.delete(state="done", dry_run=True) == 1
+    assert queue.delete("saga") == 1
 
 
 def test_undone_job_is_deleted(queue: Queue) -> None:
     add_jobs(queue, "dead")
     assert_can_be_undone(queue, "saga")
-    assert queue.forget("saga", state="any") == 1
+    assert queue.delete("saga", state="any") == 1
 
 
 @on_all_stores
@@ -109,7 +109,7 @@ def test_member_of_a_flow_can_still_be_undone(queue: Queue, erases: bool) -> Non
     assert queue.reserve() is None
     selection: dict[str, Any] = {"state": "any", "tag": "ada"} if erases else {"ids": flow}
     with pytest.raises(ActionIncomplete, match=f"{REMEDIES}.*{saga.id}") as caught:
-        queue.forget(**selection)
+        queue.delete(**selection)
     assert (caught.value.affected, stored(queue)) == (1, [saga.id])
     assert_can_be_undone(queue, saga.id)
 
@@ -119,7 +119,7 @@ def test_child_of_a_skipped_job_runs(queue: Queue, selection: dict[str, Any]) ->
     queue.push("order", id="saga", tags=["ada"])
     call_child(start(queue))
     with pytest.raises(ActionIncomplete, match=REMEDIES):
-        queue.forget(state="any", **selection)
+        queue.delete(state="any", **selection)
     assert start(queue).name == "parcel"
 
 
@@ -129,7 +129,7 @@ def test_erasure_keeps_the_parent_of_a_job_with_pending_undos(queue: Queue) -> N
     child = start(queue)
     child.release(3600)
     with pytest.raises(ActionIncomplete, match=rf"{REMEDIES}.*{child.id}.*\(parent\)"):
-        queue.forget(state="any", search="ada")
+        queue.delete(state="any", search="ada")
     assert len(list(queue.jobs(state=State.DELAYED))) == 2
     assert_can_be_undone(queue, child.id)
 

@@ -194,7 +194,7 @@ def test_message_of_a_failing_name_is_hidden_and_deleted_with_its_job(dsn, queue
     drain(queue, fail_as_told)
     (row,) = Api(serve("--hide-payloads")).get("failing")["names"]
     assert (row["job_id"], row["error_class"], row["error_message"]) == (id, "OSError", None)
-    queue.forget(id)
+    queue.delete(id)
     (row,) = Api(serve()).get("failing")["names"]
     assert (row["job_id"], row["error_class"], row["error_message"]) == (None, "OSError", None)
 

@@ -94,7 +94,7 @@ def test_an_erasure_finds_the_arguments_that_an_idempotent_job_leaves(queue, ser
     worker = Worker(queue, processes=0, output="quiet")
     worker.handle("mail", lambda job, payload: None)
     worker.run("default", stop_when_empty=True)
-    assert queue.forget(state="any", arg="customer=42") == 1
+    assert queue.delete(state="any", arg="customer=42") == 1
     assert Api(server).job_ids() == []
 
 

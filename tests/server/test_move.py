@@ -162,7 +162,7 @@ def test_dead_job_keeps_its_failure_hook(queue: Queue, move: Command) -> None:
     reserve(queue).fail("bug")
     assert "0 moved" in move(status=1)
     move("--state=dead")
-    queue.forget(older_than=3600)
+    queue.delete(older_than=3600)
     payloads = []
     worker = Worker(queue, processes=0, output="quiet")
     worker.handle("a", print, failed=lambda info, error: payloads.append(info.payload))
@@ -178,7 +178,7 @@ def test_summary_of_a_moved_job_is_found(queue: Queue, jobqueue: Command, move: 
     queue.push("b")  # keeps the queue that the id names
     jobqueue("work", "--exec=true", "--queue=slow", "--stop-when-empty")
     assert "slow" in jobqueue("show", job_id)
-    assert (queue.forget(job_id), queue.jobs("slow")) == (1, [])
+    assert (queue.delete(job_id), queue.jobs("slow")) == (1, [])
 
 
 @on_all_stores

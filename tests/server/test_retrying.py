@@ -65,7 +65,7 @@ def test_a_job_that_is_removed_or_starts_afresh_is_not_retrying(queue):
     for id in ("cancelled", "cleared", "deleted", "replaced"):
         push_and_fail(queue, id, 900, unique=id, tags=[id])
     queue.cancel("cancelled")
-    queue.forget(state="delayed", tag="deleted")
+    queue.delete(state="delayed", tag="deleted")
     queue.push("mail", unique="replaced", on_duplicate="replace")
     assert retrying(queue) == ["cleared"]
     queue.retry(["cancelled"])

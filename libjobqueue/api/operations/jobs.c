@@ -314,7 +314,7 @@ const jobq_operation jobq__job_operations[] = {
     {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(hard)}},
     {"retry", retry_jobs, ONE,
      {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING)}},
-    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
+    {"delete", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
     {0},
 };
 /* clang-format on */

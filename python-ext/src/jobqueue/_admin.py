@@ -276,7 +276,7 @@ class AdminMethods(_core.Queue):
             "retry", ids, queue, state, *_filter_values(filter), all, dry_run, fresh, step
         )
 
-    def forget(
+    def delete(
         self,
         ids: str | Iterable[str] | None = None,
         *,
@@ -300,7 +300,7 @@ class AdminMethods(_core.Queue):
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
-            "forget", ids, queue, state, *_filter_values(filter), all, dry_run, without_undo
+            "delete", ids, queue, state, *_filter_values(filter), all, dry_run, without_undo
         )
 
     # ---- limits ------------------------------------------------------------------------------

@@ -471,7 +471,7 @@ class Queue(AdminMethods):
     afind = _async_variant(AdminMethods.find)
     ajobs = _async_variant(AdminMethods.jobs)
     aretry = _async_variant(AdminMethods.retry)
-    aforget = _async_variant(AdminMethods.forget)
+    adelete = _async_variant(AdminMethods.delete)
     apause = _async_variant(AdminMethods.pause)
     aresume = _async_variant(AdminMethods.resume)
     arestart_workers = _async_variant(AdminMethods.restart_workers)

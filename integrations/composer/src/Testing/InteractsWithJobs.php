@@ -87,7 +87,7 @@ trait InteractsWithJobs
         while ($callback = $queue->reserve($queue->queues())) {
             $callback->done();
         }
-        $queue->forget(all: true, withoutUndo: true);
+        $queue->delete(all: true, withoutUndo: true);
 
         $this->jobPushLog = new PushLog($queue, $this->jobTransactions);
 

@@ -33,7 +33,7 @@ from ._retry import TaskRun, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import job_priority
 
-FRAMEWORK = "celery"  # tells Queue.forget() that a job needs the hooks in _erasure.py
+FRAMEWORK = "celery"  # tells Queue.delete() that a job needs the hooks in _erasure.py
 # Celery's built-in tasks that call another task for each item of a list.
 MAPS = "celery.chunks", "celery.map", "celery.starmap"
 
@@ -130,11 +130,11 @@ def _push_with_free_id(
 
 
 def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
-    """Returns the metadata that Queue.forget() needs to erase all tasks of one person.
+    """Returns the metadata that Queue.delete() needs to erase all tasks of one person.
 
     Take the chain export.s(user_id=42) | mail.s(). Only `export` is pushed at first, with `mail`
     inside its message. `mail` later gets a job of its own, whose arguments do not name the user.
-    These entries let forget() find it at both stages:
+    These entries let delete() find it at both stages:
 
     $eraser     Set on `export`, because its message contains other tasks. The C library cannot
                 decode them, so it asks _erasure.py to list them.

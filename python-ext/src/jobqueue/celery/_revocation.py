@@ -62,7 +62,7 @@ def end_revocation(queue: Queue, task_id: Any) -> None:
     for id in _marker_id(task_id), _marker_id(task_id, "signal"):
         if queue.find(id):
             with suppress(NotFound):  # the marker has just expired
-                queue.forget(id)
+                queue.delete(id)
 
 
 def _add_marker(queue: Queue, id: str, payload: int | None = None) -> None:
