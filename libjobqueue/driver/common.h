@@ -84,8 +84,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
     X(driver, wait, void *store, const jobq_wait *params)                            \
     X(driver, watch, void *store, jobq_watch *watch)                                 \
     X(driver, maintain, void *store, jobq_maintenance *params)                       \
-    X(driver, find, void *store, jobq_slice queue, jobq_slice id, bool omits_large,  \
-      jobq_batch *out)                                                               \
+    X(driver, find, void *store, jobq_find_params *params)                           \
     X(driver, list, void *store, jobq_list_params *params)                           \
     X(driver, counts, void *store, jobq_slice queue, jobq_counts *counts_out)        \
     X(driver, queues, void *store, jobq_batch *out)                                  \

@@ -88,8 +88,7 @@ typedef struct jobq_driver {
     int (*maintain)(void *store, jobq_maintenance *params);
 
     /* --- inspection --- */
-    /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
-    int (*find)(void *store, jobq_slice queue, jobq_slice id, bool omits_large, jobq_batch *out);
+    int (*find)(void *store, jobq_find_params *params);
     int (*list)(void *store, jobq_list_params *params);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */

@@ -15,6 +15,7 @@
  */
 #include <jobqueue/inspect.h>
 
+#include "driver/common.h"
 #include "driver/store_call.h"
 
 enum { STATEMENT_MAX_BYTES = 65536 };
@@ -112,13 +113,31 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *params)
 
 /* ---- reading jobs and queues ----------------------------------------------------------------- */
 
+static int find_jobs(jobq__store *store, jobq_find_params *params)
+{
+    const jobq_record *last_old_job = last_job(params->out);
+    const int rc = CALL_DRIVER(store, find, params);
+
+    return sanitize_new_jobs(rc, params->out, last_old_job, /* fallback_state */ JOBQ_READY);
+}
+
+int jobq__store_find_many(jobq__store *store, const jobq_slice *ids, size_t count, bool omits_large,
+                          jobq_batch *out)
+{
+    jobq_find_params params = {.ids = ids, .count = count, .omits_large = omits_large, .out = out};
+
+    return count > 0 ? find_jobs(store, &params) : 0;
+}
+
 static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool omits_large,
                     jobq_batch *out)
 {
-    const jobq_record *last_old_job = last_job(out);
-    const int rc = CALL_DRIVER(store, find, queue, id, omits_large, out);
+    jobq_find_params params = {
+        .queue = queue, .ids = &id, .count = 1, .omits_large = omits_large, .out = out};
+    const size_t old_count = out->count;
+    const int rc = find_jobs(store, &params);
 
-    return sanitize_new_jobs(rc, out, last_old_job, /* fallback_state */ JOBQ_READY);
+    return rc == 0 && out->count == old_count ? jobq__error_job_not_found(id) : rc;
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)

@@ -1574,6 +1574,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_job_is_in_one_state_after_lease_expiry),
     cmocka_unit_test(test_findings_have_a_description_and_advice),
     cmocka_unit_test(test_find_with_a_queue),
+    cmocka_unit_test(test_find_returns_each_existing_job_once),
     cmocka_unit_test(test_wait),
     cmocka_unit_test(test_now),
     cmocka_unit_test(test_signal_interrupts_wait),

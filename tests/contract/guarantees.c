@@ -809,3 +809,34 @@ void test_find_with_a_queue(void **state)
     assert_ok(jobq__store_find(store, jobq__slice(NULL, 0), TEXT("a"), &out));
     jobq__batch_free(&out);
 }
+
+void test_find_returns_each_existing_job_once(void **state)
+{
+    enum { IDS = 400 };
+    static const char *const queues[] = {"p", "q", "r", NULL /* no job */};
+    char names[IDS][8];
+    jobq_slice ids[IDS];
+    jobq_batch out = {0};
+
+    (void)state;
+    for (int i = 0; i < IDS; i++) {
+        snprintf(names[i], sizeof(names[i]), "j%d", i);
+        ids[i] = TEXT(names[i]);
+        if (queues[i % 4])
+            push_job(names[i], queues[i % 4]);
+    }
+    assert_ok(jobq__store_find_many(store, ids, 0, /* omits_large */ false, &out));
+    assert_ok(jobq__store_find_many(store, &ids[3], 1, /* omits_large */ false, &out));
+    assert_int_equal(out.count, 0);
+
+    assert_ok(jobq__store_find_many(store, ids, IDS, /* omits_large */ true, &out));
+    for (int i = 0; i < IDS; i++) {
+        int found = 0;
+
+        for (const jobq_record *job = out.first; job; job = job->next)
+            found += jobq__slice_equal(job->id, ids[i]);
+        assert_int_equal(found, queues[i % 4] ? 1 : 0);
+    }
+    assert_code(jobq__store_find(store, (jobq_slice){0}, ids[3], &out), JOBQ_ENOTFOUND);
+    jobq__batch_free(&out);
+}

@@ -34,6 +34,7 @@ void test_each_job_is_in_one_state(void **state);
 void test_job_is_in_one_state_after_lease_expiry(void **state);
 void test_findings_have_a_description_and_advice(void **state);
 void test_find_with_a_queue(void **state);
+void test_find_returns_each_existing_job_once(void **state);
 
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 

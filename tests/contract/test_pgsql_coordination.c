@@ -314,7 +314,7 @@ static const char *const operations[] = {
     "jobqueue_peek('q', '{g,h}', '{1,1}', 0, false)",
     "jobqueue_peek('q', '{NULL}', '{10}', 9, false)",
     "jobqueue_push('q', 'n', '1', group_name => 'g')",
-    "jobqueue_job_info(ARRAY[jobqueue_find_seq('b', 'q')], NULL, NULL, false, false, 0)",
+    "jobqueue_job_info(jobqueue_find_seqs('{b}', 'q'), NULL, NULL, false, false, 0)",
     "jobqueue_cancel('{b}', 1, 11, NULL, NULL, NULL, '{0}', false, false, false, false, false)",
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };

@@ -355,7 +355,7 @@ static const char add_unrelated_jobs[] =
     "jobqueue_list_jobs(" state ", " queue ", 1, -1, -5000000000000, -1, 0, 0, jobqueue_now_ms())"
 /* Calls of the driver's stored functions (libjobqueue/driver/pgsql/sql/functions). */
 static const char *const operations[] = {
-    "jobqueue_job_info(ARRAY[jobqueue_find_seq('later', 'q')], NULL, NULL, false, false, 0)",
+    "jobqueue_job_info(jobqueue_find_seqs('{later}', 'q'), NULL, NULL, false, false, 0)",
     "jobqueue_has_ended('later')",
     "jobqueue_cancel('{later}', 1, 11, NULL, NULL, NULL, '{0}', false, false, false, false, false)",
     "jobqueue_update_jobs('{dead}', 0, 16, false, false, true, NULL, NULL, NULL, NULL)",

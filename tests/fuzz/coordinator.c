@@ -511,12 +511,11 @@ static int damage_and_read(void *store, jobq_kv_read *read)
     return jobq__sqlite_kv_read(store, read);
 }
 
-static int count_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
-                      jobq_batch *out)
+static int count_find(void *store, jobq_find_params *params)
 {
     run.finds++;
     jobq__clock_shift(1, 1); /* a round stops cancelling members when its time is used up */
-    return jobq__sqlite_find(store, queue, id, omits_large, out);
+    return jobq__sqlite_find(store, params);
 }
 
 /* A forged summary may claim a billion members. Cancelling those is correct, but takes too long. */

@@ -30,8 +30,7 @@ static jobq_batch fetched;
         return real->name(__VA_ARGS__); \
     }
 COUNTED(cancel, (void *s, jobq_cancel_params *jobs, size_t n), s, jobs, n)
-COUNTED(find, (void *s, jobq_slice name, jobq_slice id, bool omits_large, jobq_batch *out), s, name,
-        id, omits_large, out)
+COUNTED(find, (void *s, jobq_find_params *params), s, params)
 COUNTED(attachments, (void *s, jobq_attachments *a), s, a)
 COUNTED(kv_read, (void *s, jobq_kv_read *read), s, read)
 COUNTED(workers, (void *s, jobq_batch *out), s, out)

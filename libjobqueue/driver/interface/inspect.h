@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations `list`, `counts` and `count_backlog`, which read a queue
- * for the dashboard and the command line.
+ * The parameters of the driver operations `find`, `list`, `counts` and `count_backlog`, which read
+ * a queue for the dashboard and the command line.
  *
  * A "blocked" job waits for a concurrency or rate limit, in a waiting list called a lane
  * (admission.h). A "dead" job has failed for good or was cancelled.
@@ -12,6 +12,15 @@
 #define JOBQ_DRIVER_INTERFACE_INSPECT_H
 
 #include "driver/interface/record.h"
+
+/* Appends the jobs that exist to `out`, in any order. */
+typedef struct {
+    jobq_slice queue;      /* absent = any */
+    const jobq_slice *ids; /* distinct */
+    size_t count;          /* 1 to max_batch */
+    bool omits_large;      /* leave out values above JOBQ_LARGE_BYTES */
+    jobq_batch *out;
+} jobq_find_params;
 
 enum { JOBQ_LIST_CURSOR_MAX = 800 }; /* bytes */
 

@@ -49,28 +49,22 @@ static const char *const page_queries[][LISTING_FORMS] = {
     [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_DEAD_KEYS_IN_ALL_QUEUES, SQL_PAGE_ORDER)},
 };
 
-typedef struct {
-    jobq_slice id, queue; /* an absent queue matches any queue */
-    bool omits_large;
-    jobq_batch *out;
-} find_call;
-
 static int find(mysql_store *store, void *context)
 {
-    const find_call *call = context;
+    const jobq_find_params *params = context;
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(
-        store, call->omits_large ? SQL_JOB_FIND_WITHOUT_LARGE : SQL_JOB_FIND,
-        ARGS(int_arg(store->server_start_ms), bytes_arg(call->id), bytes_arg(call->queue)), &rows);
+        store, params->omits_large ? SQL_JOBS_FIND_WITHOUT_LARGE : SQL_JOBS_FIND,
+        ARGS(int_arg(store->server_start_ms), bytes_list_arg(params->ids, params->count),
+             bytes_arg(params->queue)),
+        &rows);
 
-    return rc ? rc : jobq__sql_read_job(rows, call->id, call->out);
+    return rc ? rc : jobq__sql_read_jobs(rows, params->out);
 }
 
-int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, bool omits_large,
-                     jobq_batch *out)
+int jobq__mysql_find(void *handle, jobq_find_params *params)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, find,
-                                     &(find_call){id, queue, omits_large, out});
+    return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, find, params);
 }
 
 static int choose_listing(const jobq_list_params *params)

@@ -1,24 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds a job by its id, and lists jobs by state (sql/functions/job_info.sql and list.sql).
+ * Finds jobs by id, and lists jobs by state (sql/functions/job_info.sql and list.sql).
  */
 #include <jobqueue/inspect.h>
 
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/list.sql.inc"
 
-int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
-                     jobq_batch *out)
+int jobq__pgsql_find(void *store, jobq_find_params *params)
 {
     pgsql_params args = {0};
     pgsql_rows rows;
     int rc;
 
-    jobq__pgsql_add_text(&args, id);
-    jobq__pgsql_add_text(&args, queue);
-    jobq__pgsql_add_bool(&args, omits_large);
-    rc = jobq__pgsql_call(store, SQL_FIND_JOB, &args, PG_SAFE_TO_RETRY, &rows);
-    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_job(&rows.base, id, out));
+    jobq__pgsql_add_text_array(&args, params->ids, params->count);
+    jobq__pgsql_add_text(&args, params->queue);
+    jobq__pgsql_add_bool(&args, params->omits_large);
+    rc = jobq__pgsql_call(store, SQL_FIND_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_jobs(&rows.base, params->out));
 }
 
 /* Reads the page after the cursor in `params`. Jobs are sorted by (rank, time, seq), where `rank`

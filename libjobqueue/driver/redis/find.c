@@ -1,56 +1,56 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a job by its id, without reserving it. find.lua runs on each queue that may have the job,
- * and the first match is returned.
+ * Reads jobs by id, without reserving them. One pipeline runs find.lua for each id, on each queue
+ * that may have it.
  */
 #include "driver/redis/job_info.h"
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
-typedef struct {
-    jobq_slice id;
-    jobq_batch *out;
-    bool omits_large, searches_all_queues, found;
-} find_state;
-
-static void add_find_script(const rds_visit *visit)
+static void add_find_script(rds_store *store, const jobq_find_params *params, jobq_slice queue,
+                            jobq_slice id)
 {
-    const find_state *state = visit->context;
-
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 4);
-    jobq__redis_add_slice(&visit->store->conn, visit->queues[0]);
-    jobq__redis_add_slice(&visit->store->conn, state->id);
-    jobq__redis_add_int(&visit->store->conn,
-                        state->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FIND, &queue, 1, /* argc */ 4);
+    jobq__redis_add_slice(&store->conn, queue);
+    jobq__redis_add_slice(&store->conn, id);
+    jobq__redis_add_int(&store->conn,
+                        params->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
     /* This lets the script follow a job that has just been moved to another queue. */
-    jobq__redis_add_int(&visit->store->conn, state->searches_all_queues);
+    jobq__redis_add_int(&store->conn, /* searches other queues */ !params->queue.p);
 }
 
-static int read_find(const rds_visit *visit, const rds_reply *reply)
+/* `id_index` says which id each reply is for, or is NULL if each id has one reply. The replies for
+ * an id are adjacent, and several of them can have the job. */
+static int read_jobs(rds_store *store, const size_t *id_index, jobq_batch *out)
 {
-    find_state *state = visit->context;
-    jobq_slice cursor;
+    const size_t scripts = store->conn.commands;
+    size_t last_found = SIZE_MAX;
+    rds_reply **replies;
+    int rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
 
-    if (reply->count == 0 || state->found)
-        return 0;
-    state->found = true;
-    return jobq__redis_read_job_info(reply->item[0], /* keys_only */ false, state->out, &cursor);
+    for (size_t i = 0; i < scripts && rc == 0; i++) {
+        const size_t position = id_index ? id_index[i] : i;
+        jobq_slice cursor;
+
+        if (replies[i]->count == 0 || position == last_found)
+            continue;
+        last_found = position;
+        rc = jobq__redis_read_job_info(replies[i]->item[0], /* keys_only */ false, out, &cursor);
+    }
+    return rc;
 }
 
-/* Reads one job. If no queue is given, the queues that may have the id are looked up first.
- * `omits_large` leaves out a large payload or result. */
-int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
-                     jobq_batch *out)
+int jobq__redis_find(void *store, jobq_find_params *params)
 {
-    static const rds_visitor visitor = {
-        .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
-    find_state state = {
-        .id = id, .out = out, .omits_large = omits_large, .searches_all_queues = !queue.p};
-    rds_routes candidates = {.queues = {&queue, 1}};
+    rds_routes routes = {0};
     int rc = jobq__redis_begin_operation(store);
 
-    if (rc == 0 && !queue.p)
-        rc = jobq__redis_find_queues(store, &id, 1, &candidates);
-    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &candidates.queues, &state);
-    return rc || state.found ? rc : jobq__error_job_not_found(id);
+    if (params->queue.p) {
+        for (size_t i = 0; i < params->count && rc == 0; i++)
+            add_find_script(store, params, params->queue, params->ids[i]);
+    } else {
+        rc = rc ? rc : jobq__redis_find_queues(store, params->ids, params->count, &routes);
+        for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
+            add_find_script(store, params, routes.queues.names[i], params->ids[routes.id_index[i]]);
+    }
+    return rc ? rc : read_jobs(store, routes.id_index, params->out);
 }

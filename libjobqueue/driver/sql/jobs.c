@@ -106,13 +106,13 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 
-int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out)
+int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out)
 {
-    const int rc = rows->next(rows);
+    int rc = 0;
 
-    if (rc == 0)
-        return jobq__error_job_not_found(id);
-    return rc < 0 ? rc : add_job(rows, out);
+    while (rc == 0 && (rc = rows->next(rows)) > 0)
+        rc = add_job(rows, out);
+    return rc;
 }
 
 /* Decodes a listing's cursor into the sort key after which the page starts. */

@@ -24,7 +24,7 @@
 enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
-/* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row. Columns:
+/* Reads the result of a lookup by id. Columns:
  *
  *     queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key
  *     the columns of jobq__sql_read_counters
@@ -38,7 +38,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  *     has_attachments, awaited                       its saved step results and signals
  *     seq
  *     omitted_bytes                                  the body's size, if the query left it out */
-int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
+int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
 /* Listings use keyset pagination: a page starts after the sort key of the previous page's last job.
  * One type of key serves all states. For example, ready jobs are sorted by rank, then by the time
@@ -54,7 +54,7 @@ typedef struct {
  * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
 /* Reads the jobs that the driver has selected, and sets the cursor for the next page. Columns:
- * those of jobq__sql_read_job, then the sort key's rank, time and seq. */
+ * those of jobq__sql_read_jobs, then the sort key's rank, time and seq. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
 /* Reads a worker's reservations. Columns:

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds a job by its id, and lists jobs by state.
+ * Finds jobs by id, and lists jobs by state.
  *
  * Listings use keyset pagination: the cursor holds the sort key of the previous page's last job.
  * All listing queries take the same parameters (sql/queries/list.sql) and use those that they need.
@@ -15,22 +15,21 @@
 #include "driver/sqlite/sql/queries/retrying.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Adds the job to `out`, or returns JOBQ_ENOTFOUND. A NULL `queue` searches all queues. With
- * `omits_large`, a large payload or result is left out. */
-int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
-                      jobq_batch *out)
+int jobq__sqlite_find(void *store, jobq_find_params *params)
 {
     const bool keys_only = false; /* true would omit the payload, error and history */
-    sqlite_rows rows;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
-    rows = jobq__sqlite_query(store, SQL_FIND_JOB,
-                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
-                                   INTEGER(keys_only), INTEGER(omits_large), STRING(id),
-                                   STRING(queue)));
-    rc = jobq__sqlite_end_query(&rows, jobq__sql_read_job(&rows.base, id, out));
+    for (size_t i = 0; i < params->count && rc == 0; i++) {
+        sqlite_rows rows = jobq__sqlite_query(
+            store, SQL_FIND_JOB,
+            ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(keys_only),
+                 INTEGER(params->omits_large), STRING(params->ids[i]), STRING(params->queue)));
+
+        rc = jobq__sqlite_end_query(&rows, jobq__sql_read_jobs(&rows.base, params->out));
+    }
     return jobq__sqlite_leave(store, rc);
 }
 

@@ -113,15 +113,11 @@ static int fake_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-static int fake_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
-                     jobq_batch *out)
+static int fake_find(void *store, jobq_find_params *params)
 {
     (void)store;
-    (void)queue;
-    (void)id;
-    (void)omits_large;
-    (void)out;
-    return JOBQ_ENOTFOUND;
+    (void)params;
+    return 0;
 }
 
 /* Stubs for operations that this suite does not call. */

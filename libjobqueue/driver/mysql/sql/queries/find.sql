@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looks up a job by its id (list.c). Listings (list_page.sql) return the same columns.
+-- Looks up jobs by id (list.c). Listings (list_page.sql) return the same columns.
 --
 -- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
 -- The queries join the job `j` with that worker `w`, which is NULL unless its lease is still valid.
@@ -8,7 +8,7 @@
 -- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
--- The columns that jobq__sql_read_job() reads. Those that can be large are arguments, so that a
+-- The columns that jobq__sql_read_jobs() reads. Those that can be large are arguments, so that a
 -- query can leave them out.
 j.queue,
 -- A job that is due, or whose lease has expired, is reported as ready before maintenance moves it.
@@ -67,19 +67,19 @@ j.seq, -- the primary key
 -- fragment: columns_without_payload
 {job_columns(NULL, NULL, NULL, NULL, NULL, 0)}
 
--- name: job_find
+-- name: jobs_find
 -- lease_expiry uses :server_start, because workers get time to reconnect after a server restart.
--- params: server_start, id, queue
+-- params: server_start, ids, queue
 SELECT {all_columns}
-FROM jobqueue_job j
+FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
-WHERE j.id = :id
+WHERE j.id IN (:ids)
     AND (:queue IS NULL OR j.queue = :queue);
 
--- name: job_find_without_large
--- params: server_start, id, queue
+-- name: jobs_find_without_large
+-- params: server_start, ids, queue
 SELECT {columns_without_large}
-FROM jobqueue_job j
+FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
-WHERE j.id = :id
+WHERE j.id IN (:ids)
     AND (:queue IS NULL OR j.queue = :queue);

@@ -41,7 +41,7 @@ BEGIN
     -- Identify the job. job_seq becomes NULL for an unknown id or a lost reservation.
     result := 0;
     IF NOT is_worker THEN
-        job_seq := @.find_seq(job_id, queue_name);
+        job_seq := (@.find_seqs(ARRAY[job_id], queue_name))[1];
     ELSIF NOT @.lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
     END IF;

@@ -2,7 +2,7 @@
 --
 -- Reads the details of jobs, for the dashboard and commands.
 --
--- The caller first finds the jobs: one by its id with find_seq(), or a page of them with list.sql.
+-- The caller first finds the jobs: by their ids with find_seqs(), or a page of them with list.sql.
 -- job_info() then joins four tables. For a running job whose primary key `seq` is 42:
 --
 --   job         seq 42: its payload and counters, and the state LIVE (neither done nor dead)
@@ -15,15 +15,14 @@
 -- The functions are STABLE, so both steps see the same snapshot if they are in one statement.
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the primary key of a job, or NULL if there is no such job. queue_name is NULL for any
--- queue.
-CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
+-- Returns the primary keys of the jobs that exist. queue_name is NULL for any queue.
+CREATE OR REPLACE FUNCTION @.find_seqs(job_ids text[], queue_name text) RETURNS bigint[]
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN (
+    RETURN ARRAY(
         SELECT job.seq
         FROM @.job AS job
-        WHERE job.id = job_id
+        WHERE job.id = ANY (job_ids)
             AND (queue_name IS NULL OR job.queue = queue_name)
     );
 END $$;

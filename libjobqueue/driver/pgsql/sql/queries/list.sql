@@ -12,10 +12,10 @@
 --
 -- `@.` stands for the store's schema. common.sql explains the notation.
 
--- name: find_job
--- params: id, queue, omits_large
+-- name: find_jobs
+-- params: ids, queue, omits_large
 SELECT * FROM @.job_info(
-    seqs => ARRAY[@.find_seq(:id, :queue)],
+    seqs => @.find_seqs(:ids, :queue),
     ranks => NULL,
     times => NULL,
     keys_only => false,

@@ -42,7 +42,7 @@ CASE WHEN reservation.seq IS NULL THEN 0 ELSE 1 END
 (:omits_large AND length({blob}) > {LARGE_BYTES})
 
 -- fragment: job_columns
--- The columns of `job` and the three joined tables, in the order that jobq__sql_read_job expects.
+-- The columns of `job` and the three joined tables, in the order that jobq__sql_read_jobs expects.
 queue.name AS queue_name,
 CASE
     WHEN worker.key IS NOT NULL THEN {RESERVED}
