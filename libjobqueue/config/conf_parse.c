@@ -281,35 +281,30 @@ static int read_list(const target *t, const char *p, size_t n)
 
 /* ---- timestamps ------------------------------------------------------------------------------ */
 
-/* Parses RFC 3339 ("2026-11-30T10:00:00Z") or a Unix time ("@1780000000.5"). */
-static bool parse_time(const char *p, size_t n, int64_t *ms_out)
+bool jobq__time_parse(const char *p, size_t n, int64_t *ms_out)
 {
     jobq_timestamp time;
     double unix_seconds;
+    int64_t ms;
 
     if (n > 1 && p[0] == '@') {
         if (!jobq__str_double(p + 1, n - 1, &unix_seconds) ||
             fabs(unix_seconds) > (double)max_timestamp)
             return false;
-        *ms_out = (int64_t)llround(unix_seconds * 1000);
-        return true;
+        ms = (int64_t)llround(unix_seconds * 1000);
+    } else {
+        if (!jobq__rfc3339_parse(p, n, &time) || time.seconds > max_timestamp ||
+            time.seconds < -max_timestamp)
+            return false;
+        ms = time.seconds * 1000 + time.nanoseconds / 1000000;
     }
-    if (!jobq__rfc3339_parse(p, n, &time) || time.seconds > max_timestamp ||
-        time.seconds < -max_timestamp)
-        return false;
-    *ms_out = time.seconds * 1000 + time.nanoseconds / 1000000;
+    *ms_out = ms <= 0 ? 1 : ms;
     return true;
 }
 
-/* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
 static int read_time(const target *t, const char *p, size_t n)
 {
-    int64_t ms;
-
-    if (!parse_time(p, n, &ms))
-        return JOBQ_EINVAL;
-    *(int64_t *)t->field = ms <= 0 ? 1 : ms;
-    return 0;
+    return jobq__time_parse(p, n, t->field) ? 0 : JOBQ_EINVAL;
 }
 
 /* Parses a duration, which counts from the push, or an absolute time as read_time does. */
@@ -323,11 +318,11 @@ static int read_deadline(const target *t, const char *p, size_t n)
         if (seconds <= 0 || seconds > JOBQ__TEN_YEARS_S)
             return JOBQ_EINVAL;
         ms = to_ms(seconds);
-    } else if (!parse_time(p, n, &ms)) {
+    } else if (!jobq__time_parse(p, n, &ms)) {
         return JOBQ_EINVAL;
     }
     *(jobq__deadline_option *)t->field =
-        (jobq__deadline_option){.set = true, .relative = relative, .ms = ms <= 0 ? 1 : ms};
+        (jobq__deadline_option){.set = true, .relative = relative, .ms = ms};
     return 0;
 }
 

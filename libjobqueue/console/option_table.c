@@ -12,6 +12,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "config/conf_table.h"
 #include "console/format/print.h"
 #include "util/duration.h"
 #include "util/str.h"
@@ -113,21 +114,38 @@ static int set_filter(jobq__cli *cli, const jobq__cli_option *option, const char
     return set_once(cli, option, value);
 }
 
+/* Stores a duration in the option's member, or a time in *time_ms. */
+static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *value,
+                   int64_t *time_ms)
+{
+    double seconds;
+
+    if (jobq__duration_parse(value, strlen(value), /* unit_s */ 1, &seconds))
+        return set_seconds(cli, option, value);
+    if (jobq__time_parse(value, strlen(value), time_ms))
+        return 0;
+    return jobq__cli_usage(cli,
+                           "option \"--%s\" must be a number of seconds, " JOBQ__DURATION_FORMAT
+                           ", or " JOBQ__TIME_FORMAT ", got \"%s\"",
+                           option->name, value);
+}
+
 static int set_older_than(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
     cli->parsed.has_filter = cli->parsed.has_min_age = true;
     if (strcmp(option->name, "hours") == 0)
         return set_duration(cli, option, value, "hours", 3600 * 1000);
-    return set_seconds(cli, option, value);
+    return set_age(cli, option, value, &cli->parsed.filter.before_ms);
 }
 
 /* Rejects 0, which the filter would take as "any age". */
 static int set_newer_than(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    const int code = set_seconds(cli, option, value);
+    jobq_filter *filter = &cli->parsed.filter;
+    const int code = set_age(cli, option, value, &filter->since_ms);
 
     cli->parsed.has_filter = true;
-    if (code == 0 && cli->parsed.filter.newer_than_ms == 0)
+    if (code == 0 && filter->newer_than_ms == 0 && filter->since_ms == 0)
         return jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
     return code;
 }
@@ -216,10 +234,11 @@ const jobq__cli_option jobq__cli_options[] = {
      FILTER_COMMANDS, FIELD(filter.larger_than), set_min_size},
     {"search", "TEXT", "only jobs that have these whole words in any stored field", FILTER_COMMANDS,
      FIELD(filter.search), set_filter},
-    {"older-than", "DURATION",
-     "only jobs that were pushed, or if dead died, at least this long ago", FILTER_COMMANDS,
-     FIELD(filter.older_than_ms), set_older_than},
-    {"newer-than", "DURATION", "the opposite of --older-than", FILTER_COMMANDS,
+    {"older-than", "AGE",
+     "only jobs that were pushed, or if dead died, at least this long ago (2h) or before this "
+     "time (2026-11-30T10:00:00Z)",
+     FILTER_COMMANDS, FIELD(filter.older_than_ms), set_older_than},
+    {"newer-than", "AGE", "the opposite of --older-than", FILTER_COMMANDS,
      FIELD(filter.newer_than_ms), set_newer_than},
 
     /* Retrying, deleting and other actions on the jobs that were found */

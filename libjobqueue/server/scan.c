@@ -10,7 +10,9 @@
 
 #include <string.h>
 
+#include "config/conf_table.h"
 #include "server/sampler.h"
+#include "util/duration.h"
 #include "util/str.h"
 
 /* Expands a short job name in *name ("send") to the full one ("mail.send"), which it stores in
@@ -39,13 +41,30 @@ int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_
     return 0;
 }
 
+/* Reads an optional parameter that is either a duration of at least `min_ms` or a time. */
+static int parse_age(jobq__request *request, const char *name, int64_t min_ms, int64_t *duration_ms,
+                     int64_t *time_ms)
+{
+    const char *text = jobq__request_string(request, name);
+    double seconds;
+
+    if (!text || jobq__time_parse(text, strlen(text), time_ms))
+        return 0;
+    if (jobq__duration_parse(text, strlen(text), /* unit_s */ 1, &seconds))
+        return jobq__request_duration(request, name, min_ms, duration_ms);
+    return jobq__request_fail(request, 400, "invalid_argument",
+                              "parameter \"%s\" must be a number of seconds, " JOBQ__DURATION_FORMAT
+                              ", or " JOBQ__TIME_FORMAT ", got \"%.100s\"",
+                              name, text);
+}
+
 int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
 {
     const char *size = jobq__request_string(request, "larger_than");
-    int64_t older_than_ms = 0, newer_than_ms = 0;
+    int64_t older_than_ms = 0, newer_than_ms = 0, before_ms = 0, since_ms = 0;
 
-    if (jobq__request_duration(request, "older_than", /* min_ms */ 0, &older_than_ms) < 0 ||
-        jobq__request_duration(request, "newer_than", /* min_ms */ 1, &newer_than_ms) < 0)
+    if (parse_age(request, "older_than", /* min_ms */ 0, &older_than_ms, &before_ms) < 0 ||
+        parse_age(request, "newer_than", /* min_ms */ 1, &newer_than_ms, &since_ms) < 0)
         return JOBQ_EINVAL;
 
     *filter_out = (jobq_filter){.size = sizeof(jobq_filter),
@@ -60,7 +79,9 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
                                 .search = jobq__request_string(request, "search"),
                                 .worker = jobq__request_string(request, "worker"),
                                 .older_than_ms = older_than_ms,
-                                .newer_than_ms = newer_than_ms};
+                                .newer_than_ms = newer_than_ms,
+                                .before_ms = before_ms,
+                                .since_ms = since_ms};
     if (size && !jobq__str_size(size, &filter_out->larger_than))
         return jobq__request_fail(
             request, 400, "invalid_argument",

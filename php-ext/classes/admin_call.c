@@ -8,6 +8,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <ext/date/php_date.h>
 #include <zend_enum.h>
 
 #include "classes/admin_call.h"
@@ -52,6 +53,28 @@ static zend_result read_duration(const jobq_parameter *parameter, uint32_t posit
     }
     php_jobq_camel(parameter->name, name, sizeof(name));
     return php_jobq_seconds_to_ms(seconds, name, &out->integer);
+}
+
+static zend_result read_time(uint32_t position, zval *value, jobq_argument *out)
+{
+    int64_t seconds;
+    uint32_t microseconds;
+    if (!php_jobq_time_read(value, &seconds, &microseconds) || seconds <= INT64_MIN / 1000 ||
+        seconds >= INT64_MAX / 1000) {
+        zend_argument_value_error(position, "must be a valid date");
+        return FAILURE;
+    }
+    out->is_time = true;
+    out->integer = seconds * 1000 + microseconds / 1000;
+    return SUCCESS;
+}
+
+static zend_result read_age(const jobq_parameter *parameter, uint32_t position, zval *value,
+                            jobq_argument *out)
+{
+    return php_jobq_is_instance(value, php_date_get_interface_ce())
+               ? read_time(position, value, out)
+               : read_duration(parameter, position, value, out);
 }
 
 static zend_result reject_type(uint32_t position, const char *expected, const zval *value)
@@ -100,6 +123,8 @@ static zend_result read_argument(php_jobq_admin_call *call, const jobq_parameter
         return read_int(parameter, position, value, out);
     case JOBQ_ARGUMENT_DURATION:
         return read_duration(parameter, position, value, out);
+    case JOBQ_ARGUMENT_AGE:
+        return read_age(parameter, position, value, out);
     default:
         return read_string(parameter, position, value, out);
     }

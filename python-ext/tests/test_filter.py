@@ -168,6 +168,39 @@ def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]
     assert ids(queue.jobs(state="dead", reason="cancelled")) == expected
 
 
+def test_a_time_divides_the_jobs_by_their_push_or_death() -> None:
+    queue = Queue("memory:")
+    for id in "old", "died-early", "died-late":
+        queue.push("mail", id=id)
+    queue.cancel("died-early")
+    queue._advance_time(3600)
+    queue.push("mail", id="new")
+    queue.cancel("died-late")
+    time = queue.jobs(search="new")[0].enqueued_at.astimezone(timezone(timedelta(hours=-5)))
+    queue._advance_time(3600)
+    assert sorted(ids(queue.jobs(older_than=time))) == ["died-early", "old"]
+    assert sorted(ids(queue.jobs(newer_than=time))) == ["died-late", "new"]
+    assert queue.cancel(newer_than=time) == 1
+    assert ids(queue.jobs(state="ready")) == ["old"]
+
+
+def test_a_time_applies_to_every_state(mixed: Queue) -> None:
+    hour_ago = datetime.now(timezone.utc) - timedelta(hours=1)
+    assert ids(mixed.jobs(newer_than=hour_ago)) == ids(mixed.jobs())
+    assert mixed.jobs(older_than=hour_ago) == []
+    assert mixed.cancel(older_than=hour_ago) == 0
+
+
+def test_the_epoch_is_a_bound_like_any_other(queue: Queue) -> None:
+    queue.push("mail")
+    assert queue.cancel(older_than=datetime.fromtimestamp(0, timezone.utc)) == 0
+
+
+def test_a_time_needs_a_time_zone(queue: Queue) -> None:
+    with pytest.raises(ValueError, match="newer_than: a naive datetime"):
+        queue.jobs(newer_than=datetime(2026, 11, 30))
+
+
 @pytest.mark.parametrize(
     ("action", "arguments", "message"),
     [

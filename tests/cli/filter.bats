@@ -45,6 +45,16 @@ load helpers
     assert_job a '"state":"ready"'
 }
 
+@test "an age may be a time with its UTC offset" {
+    push a --id=first
+    run_jobqueue 0 jobs --newer-than='2020-01-01 10:00:00+01:00' --older-than=2999-01-01T00:00:00Z
+    run_jobqueue 1 jobs --older-than=@0
+    run_jobqueue 1 jobs --newer-than=2999-01-01T00:00:00Z
+    assert_usage_error 'UTC offset' cancel --newer-than='2020-01-01 10:00:00'
+    run_jobqueue 0 cancel --newer-than=2020-01-01T00:00:00Z
+    assert_job first '"state":"dead"'
+}
+
 @test "a size has a unit" {
     push a "\"$(printf '%01010d' 0)\"" --id=large
     run_jobqueue 0 jobs --larger-than=1kB

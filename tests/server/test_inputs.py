@@ -16,6 +16,15 @@ def test_durations_accept_units(server, queue):
     assert server.get("/api/queues/default")["limits"][0]["per"] == 120
 
 
+def test_an_age_may_be_a_time_with_its_utc_offset(server, queue):
+    queue.push("a")
+    assert listed(server, newer_than="2020-01-01T10:00:00+01:00") == ["a"]
+    assert listed(server, older_than="2020-01-01T10:00:00+01:00") == []
+    assert listed(server, newer_than="2999-01-01T00:00:00Z") == []
+    reply = server.request("GET", "/api/jobs", older_than="2020-01-01T10:00:00")
+    assert reply.status == 400 and "UTC offset" in reply.text
+
+
 def test_an_invalid_duration_is_reported_with_the_format(server):
     reply = server.request("GET", "/api/jobs", older_than="1y")
     assert reply.status == 400 and "1h30m" in reply.text and "1y" in reply.text

@@ -35,7 +35,8 @@ bool jobq__filter_selects_retries(const jobq_filter *f)
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
-           f->newer_than_ms || f->worker || f->larger_than || jobq__filter_selects_retries(f);
+           f->newer_than_ms || f->before_ms || f->since_ms || f->worker || f->larger_than ||
+           jobq__filter_selects_retries(f);
 }
 
 static bool has_name(const jobq_info *job, const char *name)
@@ -163,6 +164,13 @@ static bool matches_fields(const jobq__selection *s, const jobq_info *job)
     return !f->arg || jobq__info_has_argument(job, f->arg);
 }
 
+static bool matches_period(const jobq_filter *f, const jobq_record *job)
+{
+    const int64_t at_ms = job->state == JOBQ_DEAD ? job->died_at_ms : job->enqueued_at_ms;
+
+    return (!f->before_ms || at_ms < f->before_ms) && (!f->since_ms || at_ms >= f->since_ms);
+}
+
 static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
 {
     if (f->key && !has_failure_key(job, f->key))
@@ -185,6 +193,8 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
     if (s->custom_test)
         return s->custom_test(s->context, job);
     if (s->until_ms && !matches_age(s, job))
+        return 0;
+    if (!matches_period(&s->filter, job->record))
         return 0;
     if (jobq__filter_selects_retries(&s->filter) && !is_retrying(job->record))
         return 0;

@@ -345,8 +345,12 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
  * none after it can match either. A custom test replaces the filter, and must see every job. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {
-    return job->state == JOBQ_DEAD && !selection->custom_test && selection->filter.newer_than_ms &&
-           job->died_at_ms <= selection->until_ms - selection->filter.newer_than_ms;
+    const jobq_filter *f = &selection->filter;
+
+    if (job->state != JOBQ_DEAD || selection->custom_test)
+        return false;
+    return (f->since_ms && job->died_at_ms < f->since_ms) ||
+           (f->newer_than_ms && job->died_at_ms <= selection->until_ms - f->newer_than_ms);
 }
 
 const jobq_info *jobq_scan_next(jobq_scan *scan)

@@ -144,10 +144,16 @@ static int wait_for_end(operation_call *call)
     return rc == JOBQ_ENOTFOUND ? fail_with_unknown_id(call) : rc;
 }
 
-/* Builds the filter from the arguments. An explicit newer_than of 0 becomes 1 ms, because in a
- * filter 0 means "not set" and would match every job. */
+/* In a filter, 0 means "not set" and would match every job, so a given bound is at least 1 ms. */
+static int64_t to_bound_ms(jobq_argument age)
+{
+    return age.is_set && age.integer < 1 ? 1 : age.integer;
+}
+
 static jobq_filter make_filter(const operation_call *call)
 {
+    const jobq_argument older = call->older_than, newer = call->newer_than;
+
     return (jobq_filter){.size = sizeof(jobq_filter),
                          .queue = call->queue.string,
                          .state = call->state.string,
@@ -159,10 +165,10 @@ static jobq_filter make_filter(const operation_call *call)
                          .search = call->search.string,
                          .worker = call->worker.string,
                          .larger_than = call->larger_than.integer,
-                         .older_than_ms = call->older_than.integer,
-                         .newer_than_ms = call->newer_than.is_set && !call->newer_than.integer
-                                              ? 1
-                                              : call->newer_than.integer};
+                         .older_than_ms = older.is_time ? 0 : older.integer,
+                         .newer_than_ms = newer.is_time ? 0 : to_bound_ms(newer),
+                         .before_ms = older.is_time ? to_bound_ms(older) : 0,
+                         .since_ms = newer.is_time ? to_bound_ms(newer) : 0};
 }
 
 static int list_jobs(operation_call *call)
@@ -299,8 +305,8 @@ static int clear_queue(operation_call *call)
 #define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
 #define JOB_FILTER                                                                                 \
     NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING), NULLABLE(group, STRING), \
-        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION),        \
-        NULLABLE(newer_than, DURATION), NULLABLE(worker, STRING), NULLABLE(larger_than, INT)
+        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, AGE),             \
+        NULLABLE(newer_than, AGE), NULLABLE(worker, STRING), NULLABLE(larger_than, INT)
 #define BULK_PARAMETERS STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
 
 /* clang-format off */

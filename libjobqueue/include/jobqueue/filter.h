@@ -35,11 +35,15 @@ typedef struct {
     const char *reason; /* why the job is dead, such as "cancelled", or "any" */
     const char *key;    /* the failure key of a dead job (jobq_info_failure_key) */
     /* Up to 256 bytes that occur as whole words in anything that is stored with the job, except for
-     * the payload's sensitive entries. An email address is one word, and the case of ASCII letters
-     * is ignored. Rule F8 in doc/reference/behaviour.md has the details. */
+     * the payload's sensitive entries. Text without a digit or "@" also matches a part of the job's
+     * name, or of an error's class or message. The case of ASCII letters is ignored. Rule F8 in
+     * doc/reference/behaviour.md has the details. */
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
+    /* The same bounds as Unix times: that death or push was before `before_ms`, and at or after
+     * `since_ms`. */
+    int64_t before_ms, since_ms;
     /* The job is reserved by this worker, or has an attempt by it in its history. The value is a
      * host's name or a worker's id (HOST:PID:RANDOM). An id may be shortened to a prefix that
      * includes HOST:PID, or to its last six or more characters. */

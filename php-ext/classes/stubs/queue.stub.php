@@ -264,7 +264,7 @@ final class Queue implements QueueInterface
      * @param string|null $arg "NAME=VALUE": the argument NAME is exactly VALUE, or is a list that contains it
      * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
      * @param string|null $search whole words in any stored field, of which an email address is one; ignores the case of ASCII letters
-     * @param \DateInterval|int|float|null $olderThan seconds since the job was pushed, or since a dead job died; likewise $newerThan
+     * @param \DateTimeInterface|\DateInterval|int|float|null $olderThan the job was pushed, or a dead job died, this many seconds ago or before this time; likewise $newerThan
      * @param string|null $worker a worker's id or a host: it has reserved the job, or made an attempt in the job's history
      * @param int|null $largerThan the payload has more bytes than this
      * @param int $limit 1 to 1000
@@ -273,7 +273,7 @@ final class Queue implements QueueInterface
      * @phpstan-return list<JobInfo>
      * @implementation-alias jobqueue_administer
      */
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
@@ -293,7 +293,7 @@ final class Queue implements QueueInterface
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      * @implementation-alias jobqueue_administer
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
@@ -307,7 +307,7 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer
      */
-    public function delete(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
+    public function delete(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
 
     /**
      * Cancels jobs, and returns their number. A waiting job becomes dead with the reason "cancelled". For a running job,
@@ -326,7 +326,7 @@ final class Queue implements QueueInterface
      *     remain after five seconds
      * @implementation-alias jobqueue_administer
      */
-    public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
+    public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
 
     /**
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.

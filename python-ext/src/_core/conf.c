@@ -100,10 +100,7 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
     } else if (PyObject_IsInstance(value, core_imported(state, CORE_TIMEDELTA)) == 1) {
         return read_timedelta(name, value, out);
     } else if (core_is_datetime(state, value)) {
-        if (!core_time_read(state, value, out) && PyErr_ExceptionMatches(PyExc_ValueError)) {
-            PyErr_Format(PyExc_ValueError, "%s: a naive datetime is not allowed; add a time zone",
-                         name);
-        }
+        return core_time_read_argument(state, value, name, out);
     }
     return !PyErr_Occurred();
 }

@@ -36,8 +36,8 @@ class Filter(TypedDict, total=False):
     group: str | None
     reason: str | None
     search: str | None
-    older_than: Seconds | None
-    newer_than: Seconds | None
+    older_than: Seconds | datetime | None
+    newer_than: Seconds | datetime | None
     worker: str | None
     larger_than: int | None
 
@@ -199,6 +199,7 @@ class AdminMethods(_core.Queue):
         name, tag, arg, group and reason (why it is dead, or "any") match exactly. search finds
         whole words, such as an email address, in any stored field, ignoring the case of ASCII
         letters. older_than and newer_than are seconds since the push, or since a dead job died.
+        Either may also be a datetime with a time zone.
         worker is the id or host of a worker that has reserved the job or made an attempt in its
         history. larger_than selects the payloads with more bytes than that.
 

@@ -42,6 +42,7 @@ typedef enum {
     JOBQ_ARGUMENT_INT,       /* `integer` */
     JOBQ_ARGUMENT_EXACT_INT, /* `integer`; never coerced: 0.9 would become 0 (unlimited) */
     JOBQ_ARGUMENT_DURATION,  /* `integer`: milliseconds; the methods take seconds */
+    JOBQ_ARGUMENT_AGE,       /* a DURATION, or with `is_time` a Unix time in milliseconds */
     JOBQ_ARGUMENT_OPTIONS    /* `options`, with the scope JOBQ_SCOPE_LIMIT */
 } jobq_argument_type;
 
@@ -54,7 +55,7 @@ typedef struct {
 
 /* An argument, whose pointers are borrowed. One that is omitted or null is all zeros. */
 typedef struct {
-    bool is_set;
+    bool is_set, is_time;
     const char *string; /* NUL-terminated */
     size_t length;      /* of `string`; required for the types STRING and ANY_ID */
     int64_t integer;

@@ -18,6 +18,20 @@ typedef struct {
     jobq_conf *options; /* owned */
 } operation_call;
 
+static bool read_age(core_state *state, PyObject *value, const char *name, jobq_argument *out)
+{
+    jobq_token token;
+    out->is_time = core_is_datetime(state, value);
+    if (!out->is_time) {
+        return core_read_duration(value, name, &out->integer);
+    }
+    if (!core_time_read_argument(state, value, name, &token)) {
+        return false;
+    }
+    out->integer = token.as.time.seconds * 1000 + token.as.time.nanoseconds / 1000000;
+    return true;
+}
+
 /* Converts `value` to the parameter's type. Returns false after raising. */
 static bool read_argument(core_state *state, operation_call *call, const jobq_parameter *parameter,
                           PyObject *value, jobq_argument *out)
@@ -40,6 +54,8 @@ static bool read_argument(core_state *state, operation_call *call, const jobq_pa
         return !PyErr_Occurred();
     case JOBQ_ARGUMENT_DURATION:
         return core_read_duration(value, parameter->name, &out->integer);
+    case JOBQ_ARGUMENT_AGE:
+        return read_age(state, value, parameter->name, out);
     case JOBQ_ARGUMENT_OPTIONS: /* always those of a concurrency or rate limit */
         call->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
         out->options = call->options;

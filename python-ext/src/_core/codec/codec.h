@@ -21,6 +21,8 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
 bool core_is_datetime(core_state *state, PyObject *value);
 /* Reads a datetime as a JOBQ_TIME in UTC. Raises ValueError if it has no time zone. */
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out);
+/* The same for an argument or option, which the error names. */
+bool core_time_read_argument(core_state *state, PyObject *value, const char *name, jobq_token *out);
 /* Creates a datetime in UTC from Unix time. */
 PyObject *core_time_from_ms(core_state *state, int64_t ms);
 

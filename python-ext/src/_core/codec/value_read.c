@@ -26,6 +26,16 @@ bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
     return ok;
 }
 
+bool core_time_read_argument(core_state *state, PyObject *value, const char *name, jobq_token *out)
+{
+    const bool ok = core_time_read(state, value, out);
+    if (!ok && PyErr_ExceptionMatches(PyExc_ValueError)) {
+        PyErr_Format(PyExc_ValueError, "%s: a naive datetime is not allowed; add a time zone",
+                     name);
+    }
+    return ok;
+}
+
 /* Returns the datetime in UTC for a Unix time. */
 static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microseconds)
 {
