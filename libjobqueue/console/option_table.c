@@ -232,8 +232,10 @@ const jobq__cli_option jobq__cli_options[] = {
      FILTER_COMMANDS, FIELD(filter.worker), set_filter},
     {"larger-than", "SIZE", "only jobs whose payload is larger than this, such as 100kB",
      FILTER_COMMANDS, FIELD(filter.larger_than), set_min_size},
-    {"search", "TEXT", "only jobs that have these whole words in any stored field", FILTER_COMMANDS,
-     FIELD(filter.search), set_filter},
+    {"search", "TEXT",
+     "only jobs with these whole words in any field; text without a digit or @ may also be part of "
+     "the name or an error",
+     FILTER_COMMANDS, FIELD(filter.search), set_filter},
     {"older-than", "AGE",
      "only jobs that were pushed, or if dead died, at least this long ago (2h) or before this "
      "time (2026-11-30T10:00:00Z)",

@@ -1228,7 +1228,7 @@ final class Queue implements QueueInterface
      * @param string|null $tag a whole tag
      * @param string|null $arg "NAME=VALUE": the argument NAME is exactly VALUE, or is a list that contains it
      * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
-     * @param string|null $search whole words in any stored field, of which an email address is one; ignores the case of ASCII letters
+     * @param string|null $search whole words in any stored field, or without a digit or "@" also a part of the name or of an error; ignores the case of ASCII letters
      * @param \DateTimeInterface|\DateInterval|int|float|null $olderThan the job was pushed, or a dead job died, this many seconds ago or before this time; likewise $newerThan
      * @param string|null $worker a worker's id or a host: it has reserved the job, or made an attempt in the job's history
      * @param int|null $largerThan the payload has more bytes than this

@@ -94,3 +94,32 @@ def test_every_stored_field_is_searched(queue: Queue) -> None:
     fields = "step log first-error progress last-error key context signal".split()
     assert [field for field in fields if not queue.jobs(search=f"in-{field}")] == []
     assert queue.jobs(search="name") and not queue.jobs(search="in-nothing")
+
+
+@pytest.fixture
+def failed_twice(queue: Queue) -> Queue:
+    def handle(job: Job, payload: str) -> None:
+        job.log("logged")
+        if job.attempt == 1:
+            raise TimeoutError("no answer from api.crm.example")
+        raise PermissionError(f"order 421 of n{ADA} is unauthorized")
+
+    name = "laravel:shop.sync_contacts_v21"
+    queue.push(name, "Adamson", tags=["premium"], tries=2, backoff=0)
+    Worker(queue, processes=0, output="quiet").handle(name, handle).run(stop_when_empty=True)
+    return queue
+
+
+@pytest.mark.parametrize("text", ["contact", "timeout", "crm.example", "Permission", "authoriz"])
+def test_a_part_of_the_name_or_of_any_error_is_found(failed_twice: Queue, text: str) -> None:
+    assert failed_twice.jobs(search=text)
+
+
+@pytest.mark.parametrize("text", ["Adams", "prem", "logg", "rave"])
+def test_a_part_of_another_field_is_not_found(failed_twice: Queue, text: str) -> None:
+    assert not failed_twice.jobs(search=text)
+
+
+@pytest.mark.parametrize("text", ["42", "order 42", "contacts_v2", ADA])
+def test_a_number_or_address_is_never_found_as_a_part(failed_twice: Queue, text: str) -> None:
+    assert not failed_twice.jobs(search=text)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements the filter `search`: looks for whole words in a job's name, tags, payload, result,
- * errors, logs and steps.
+ * errors, logs and steps, and for parts of words in its name and errors.
  *
  * Frameworks nest their own encodings in a payload's strings: JSON, MessagePack, PHP's serialize(),
  * pickle and Base64. Those are decoded first, because their escapes would hide or split the words.
@@ -39,6 +39,9 @@ enum { PICKLE_PROTOCOL = 0x80, PICKLE_SHORT_STRING = 0x8c, PICKLE_MEMOIZE = 0x94
 
 typedef struct {
     const char *text; /* the words to find */
+    /* False if the text has a digit or "@". It is then probably an id or an address, and must not
+     * select the jobs of a longer one. */
+    bool matches_parts;
     /* A short number is not searched for in stack traces or in an "envelope", the data that a
      * framework wraps around the arguments. They are full of time limits, counters and line
      * numbers. */
@@ -101,6 +104,12 @@ static void search_name(word_search *search, const char *name)
 {
     if (search->result == 0 && name)
         search->result = jobq__contains_words(name, strlen(name), search->text, NAME_JOINERS);
+}
+
+static void search_parts(word_search *search, const char *text)
+{
+    if (search->result == 0 && search->matches_parts && text)
+        search->result = jobq__str_icontains(text, strlen(text), search->text);
 }
 
 /* ---- nested encodings ------------------------------------------------------------------------ */
@@ -269,8 +278,15 @@ static void search_value(word_search *search, int format, const void *bytes, siz
 
 /* ---- the fields of a job --------------------------------------------------------------------- */
 
+static void search_error_class(word_search *search, const char *class_name)
+{
+    search_parts(search, class_name);
+    search_name(search, class_name);
+}
+
 static void search_error(word_search *search, const char *message, const char *trace)
 {
+    search_parts(search, message);
     search_text(search, message);
     if (!search->is_short_number)
         search_text(search, trace);
@@ -293,16 +309,18 @@ static void search_workers(word_search *search, const jobq_info *job)
 static void search_labels(word_search *search, const jobq_info *job)
 {
     static const jobq_info_text_field fields[] = {JOBQ_INFO_ID, JOBQ_INFO_GROUP, JOBQ_INFO_UNIQUE};
-    const char *class_name, *tag;
+    const char *name = jobq_info_text(job, JOBQ_INFO_NAME, NULL), *class_name, *tag;
     size_t n;
 
-    search_name(search, jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+    /* A part of a prefix such as "laravel:" would match all of an application's jobs. */
+    search_parts(search, name ? jobq_display_name(name) : NULL);
+    search_name(search, name);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         search_text(search, jobq_info_text(job, fields[i], NULL));
     for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
         search_bytes(search, tag, n);
     if (jobq_info_error(job, &class_name, NULL, NULL, NULL))
-        search_name(search, class_name);
+        search_error_class(search, class_name);
     search_workers(search, job);
 }
 
@@ -343,7 +361,7 @@ static void search_output(word_search *search, const jobq_info *job)
     if (jobq_info_error(job, NULL, &message, NULL, &trace))
         search_error(search, message, trace);
     for (size_t i = 0; search->result == 0 && jobq_info_attempt(job, i, &attempt); i++) {
-        search_name(search, attempt.class_name);
+        search_error_class(search, attempt.class_name);
         search_error(search, attempt.message, attempt.trace);
         search_text(search, attempt.log);
     }
@@ -352,7 +370,7 @@ static void search_output(word_search *search, const jobq_info *job)
 static void search_step(word_search *search, jobq_step step)
 {
     search_value(search, step.value.format, step.value.body, step.value.n);
-    search_name(search, step.error_class);
+    search_error_class(search, step.error_class);
     search_error(search, step.error_message, step.error_trace);
 }
 
@@ -396,6 +414,7 @@ static void search_steps(word_search *search, const jobq_record *job, jobq__stor
 int jobq__job_contains(const jobq_info *job, const jobq_filter *filter, jobq__store *store)
 {
     word_search search = {.text = filter->search,
+                          .matches_parts = !strpbrk(filter->search, "0123456789@"),
                           .is_short_number = is_short_number(filter->search)};
 
     search_labels(&search, job);

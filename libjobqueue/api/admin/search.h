@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the filter `search`, which looks for whole words anywhere in a job.
+ * Implements the filter `search`, which looks for text anywhere in a job (rule F8).
  */
 #ifndef JOBQ_API_ADMIN_SEARCH_H
 #define JOBQ_API_ADMIN_SEARCH_H

@@ -197,9 +197,9 @@ class AdminMethods(_core.Queue):
         have no payload. "dead" leaves out cancelled jobs unless `reason` is given.
 
         name, tag, arg, group and reason (why it is dead, or "any") match exactly. search finds
-        whole words, such as an email address, in any stored field, ignoring the case of ASCII
-        letters. older_than and newer_than are seconds since the push, or since a dead job died.
-        Either may also be a datetime with a time zone.
+        whole words in any stored field, ignoring the case of ASCII letters. Without a digit or
+        "@", it also finds a part of the name or of an error. older_than and newer_than are seconds
+        since the push, or since a dead job died. Either may also be a datetime with a time zone.
         worker is the id or host of a worker that has reserved the job or made an attempt in its
         history. larger_than selects the payloads with more bytes than that.
 
