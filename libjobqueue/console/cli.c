@@ -183,7 +183,66 @@ static int resolve_short_ids(jobq__cli *cli)
     return 0;
 }
 
-int jobq__cli_open(jobq__cli *cli)
+static bool has_item(const jobq__arg_list *list, const char *item)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->items[i], item) == 0)
+            return true;
+    return false;
+}
+
+/* Adds the queues of the live workers, which the store does not list before their first job. */
+static int add_served_queues(jobq__cli *cli, jobq__arg_list *queues)
+{
+    jobq_workers *workers;
+    int code = 0;
+
+    if (jobq_queue_workers(cli->queue, &workers) < 0)
+        return jobq__cli_fail(cli);
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        for (const char *const *name = jobq_workers_get(workers, i)->queues; *name; name++)
+            if (code == 0 && !has_item(queues, *name))
+                code = jobq__arg_list_add(cli, queues, jobq__cli_format(cli, "%s", *name));
+    jobq_workers_free(workers);
+    return code;
+}
+
+static const char *describe_known_queues(jobq__cli *cli, const jobq__arg_list *known)
+{
+    enum { MAX_NAMED = 20 };
+    const char *text = "known queues:";
+
+    if (known->count == 0)
+        return "the store has no queues yet";
+    for (size_t i = 0; i < known->count && i < MAX_NAMED; i++)
+        text = jobq__cli_format(cli, "%s%s %s", text, i ? "," : "",
+                                jobq__cli_sanitize(cli, known->items[i]));
+    if (known->count > MAX_NAMED)
+        text = jobq__cli_format(cli, "%s and %zu more", text, known->count - MAX_NAMED);
+    return text;
+}
+
+static int require_known_queues(jobq__cli *cli, const char *const *names, size_t count)
+{
+    jobq__arg_list known = {0};
+    int code = jobq__cli_list_queues(cli, &known);
+
+    code = code ? code : add_served_queues(cli, &known);
+    for (size_t i = 0; i < count && code == 0; i++) {
+        if (jobq__check_queue(names[i], strlen(names[i])) < 0)
+            return jobq__cli_fail(cli);
+        if (!has_item(&known, names[i])) {
+            jobq__cli_error(
+                cli,
+                "cannot %s the unknown queue \"%s\" (%s); add --force if it will be used later",
+                cli->command->name, names[i], describe_known_queues(cli, &known));
+            return JOBQ__EXIT_FAILED;
+        }
+    }
+    return code;
+}
+
+static int open_store(jobq__cli *cli)
 {
     int code;
 
@@ -197,9 +256,25 @@ int jobq__cli_open(jobq__cli *cli)
             return code;
     }
     cli->display_dsn = jobq_queue_dsn(cli->queue);
-    code = handle_missing_store(cli);
+    return handle_missing_store(cli);
+}
+
+int jobq__cli_open(jobq__cli *cli)
+{
+    int code = open_store(cli);
+
     code = code ? code : resolve_name(cli);
     return code ? code : resolve_short_ids(cli);
+}
+
+/* The queues are checked first, because --name cannot be found in a misspelled queue. */
+int jobq__cli_open_known_queues(jobq__cli *cli, const char *const *names, size_t count)
+{
+    int code = open_store(cli);
+
+    if (code == 0 && !cli->parsed.force)
+        code = require_known_queues(cli, names, count);
+    return code ? code : resolve_name(cli);
 }
 
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)

@@ -123,6 +123,9 @@ typedef struct {
 /* Opens or reopens cli->queue, which connects on its first use. Also replaces an abbreviated --name
  * or ids in cli->parsed with the full ones, so read those only after this call. */
 int jobq__cli_open(jobq__cli *cli);
+/* The same for a new pause or limit, which would silently have no effect in a misspelled queue.
+ * Without --force, it fails unless the store or a live worker has each of the queues. */
+int jobq__cli_open_known_queues(jobq__cli *cli, const char *const *names, size_t count);
 /* Appends a string to the list without copying it. */
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);
 /* Appends the items of a comma-separated string. `origin` is the prefix of the error message for an

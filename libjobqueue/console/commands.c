@@ -258,7 +258,7 @@ static const jobq__command commands[] = {
         .scope = JOBQ_SCOPE_LIMIT,
         .max_args = 2,
         .if_missing = JOBQ__IF_MISSING_WARN,
-        .exit_codes = "0 success, 1 the limit to remove was not found",
+        .exit_codes = "0 success, 1 the queue is unknown, or the limit to remove was not found",
         .run = jobq__cmd_limit,
     },
     {
@@ -288,6 +288,7 @@ static const jobq__command commands[] = {
                    "pause of a host also holds for the workers that start there later.",
         .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .exit_codes = "0 success, 1 a queue or worker is unknown",
         .run = jobq__cmd_pause,
     },
     {

@@ -274,6 +274,7 @@ const jobq__cli_option jobq__cli_options[] = {
      FILTER_COMMANDS " " SELECTOR_COMMANDS, FIELD(exact_name), set_flag},
     {"ttl", "DURATION", "resume automatically after this time (default 0: never)", "pause",
      FIELD(ttl_ms), set_seconds},
+    {"force", NULL, "accept a queue that is not known yet", "pause limit", FIELD(force), set_flag},
     {"remove", NULL, "remove the limit", "limit", FIELD(remove), set_flag},
 
     /* Waiting, cancelling, signalling and confirming */

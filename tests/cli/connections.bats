@@ -193,7 +193,7 @@ assert_reports_missing_store() {
 @test "control commands create a missing store and say so" {
     export JOBQUEUE_DSN=sqlite:$TEST_DIR/missing.db
     # shellcheck disable=SC2086
-    for command in 'pause a' 'resume a' 'capacity a 3' restart; do
+    for command in 'pause --force a' 'resume a' 'capacity a 3' restart; do
         rm -f missing.db*
         run_jobqueue 0 $command
         assert_stderr_contains "creating a new store at $JOBQUEUE_DSN"

@@ -17,17 +17,47 @@ load helpers
 }
 
 @test "pause accepts one or several queues and a duration (rule L1)" {
-    run_jobqueue 0 pause mail
+    run_jobqueue 0 pause --force mail
     assert_stdout 'mail: paused'
-    run_jobqueue 0 queue:pause high,low --ttl=300
+    run_jobqueue 0 queue:pause --force high,low --ttl=300
     assert_stdout_contains 'high: paused for 5 min' 'low: paused for 5 min'
-    run_jobqueue 0 pause a:b --ttl=0 --json
+    run_jobqueue 0 pause --force a:b --ttl=0 --json
     assert_stdout '{"queues":["a:b"],"all":false,"paused":true,"ttl":null}'
 }
 
+@test "a pause or limit in an unknown queue fails and names the known ones (rule L1)" {
+    push shop.sync --queue=celery
+    push a --queue=mail
+    for command in 'pause default' 'pause mail,default' 'pause default --name=sync' 'limit default --rate=1'; do
+        # shellcheck disable=SC2086
+        run_jobqueue 1 $command
+        assert_stderr_contains 'unknown queue "default" (known queues: celery, mail)' '--force'
+    done
+    assert_stats mail '"paused":false'
+    run_jobqueue 0 limit --json
+    assert_stdout '{"limits":[],"pauses":[]}'
+}
+
+@test "an empty queue is known by its worker, metrics, limit or schedule (rule L1)" {
+    local driver
+    for driver in sqlite redis postgresql mysql; do
+        use_store $driver
+        push a --queue="$QUEUE-used"
+        run_worker true --queue="$QUEUE-used"
+        jobqueue limit --force "$QUEUE-limited" --rate=1
+        jobqueue schedule "$QUEUE" a --every=1d --queue="$QUEUE-scheduled"
+        start_jobqueue work --exec=true --queue="$QUEUE-served" --max-jobs=1
+        wait_until jobqueue_prints "$QUEUE-served" workers --json
+        run_jobqueue 0 pause "$QUEUE"-{used,limited,scheduled,served}
+        jobqueue resume "$QUEUE"-{used,limited,scheduled,served}
+        push a --queue="$QUEUE-served"
+        wait_for_exit 0
+    done
+}
+
 @test "stats shows which queues are paused, and until when" {
-    jobqueue pause mail
-    jobqueue pause high --ttl=300
+    jobqueue pause --force mail
+    jobqueue pause --force high --ttl=300
     run_jobqueue 0 stats mail high other
     assert_stdout_contains $' paused\n' ' paused until 20' ' empty'
     assert_stats mail '"paused":true' '"paused_until":null'
@@ -36,7 +66,7 @@ load helpers
 }
 
 @test "a paused queue accepts jobs, and status and doctor report the pause" {
-    jobqueue pause mail
+    jobqueue pause --force mail
     run_jobqueue 0 push a --queue=mail --id=a
     assert_stdout a
     run_jobqueue 0 status mail --max=5 --json
@@ -49,7 +79,7 @@ load helpers
 
 @test "the global pause is independent of the pauses of individual queues (rule L1)" {
     push a --queue=mail
-    jobqueue pause mail high
+    jobqueue pause --force mail high
     run_jobqueue 0 pause --all
     assert_stdout 'all queues: paused'
     run_jobqueue 1 resume other mail
@@ -65,14 +95,14 @@ load helpers
 }
 
 @test "resuming a queue that is not paused succeeds" {
-    jobqueue pause mail
+    jobqueue pause --force mail
     run_jobqueue 0 resume mail other --quiet
     assert_silent
 }
 
 @test "a pause expires after --ttl, even if that is less than a millisecond" {
     for ttl in 0.05 0.0001; do
-        jobqueue pause mail --ttl="$ttl"
+        jobqueue pause --force mail --ttl="$ttl"
         wait_until jobqueue_prints '"paused":false' stats mail --json
     done
 }
@@ -98,7 +128,7 @@ assert_restarts() {
     wait_until test -e ready0 -a -e ready1 -a -e ready2
     run_jobqueue "${RESTART_STATUS:-0}" restart "${@:2}"
     # A worker that has noticed this later pause has noticed the request too.
-    jobqueue pause "$QUEUE,$QUEUE-2,$QUEUE-3" --quiet
+    jobqueue pause --force "$QUEUE,$QUEUE-2,$QUEUE-3" --quiet
     wait_until test ! -e ready0 -a ! -e ready1 -a ! -e ready2
     kill "${pids[@]}" 2>/dev/null || true
     wait "${pids[@]}" || true
@@ -184,9 +214,9 @@ assert_restarts() {
 
 @test "pauses and limits show who set them and why (rule L5)" {
     export SUDO_USER=ada
-    jobqueue pause mail --note='supplier down'
+    jobqueue pause --force mail --note='supplier down'
     jobqueue pause --all --note=upgrade
-    jobqueue limit mail --concurrency=1 --note='slow supplier'
+    jobqueue limit --force mail --concurrency=1 --note='slow supplier'
     run_jobqueue 0 stats mail other
     assert_stdout_contains "mail: paused until it is resumed; set by ada@$(uname -n) at 20" \
         ': supplier down' 'all queues: paused' ': upgrade'

@@ -5,7 +5,7 @@
 load helpers
 
 @test "limit sets, replaces and removes a limit" {
-    run_jobqueue 0 limit sync --concurrency=5
+    run_jobqueue 0 limit --force sync --concurrency=5
     assert_stdout 'sync: limit set'
     run_jobqueue 0 limit sync 'shop:*' --concurrency=2
     run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
@@ -24,14 +24,14 @@ load helpers
 }
 
 @test "limit rejects impossible limits" {
-    assert_error 2 'at least one of concurrency' limit sync --tag=a
+    assert_error 2 'at least one of concurrency' limit --force sync --tag=a
     assert_error 2 '"--concurrency" must be an integer from 1' limit sync --concurrency=0
-    assert_error 2 '"--weight" applies to groups' limit sync --weight=2
+    assert_error 2 '"--weight" applies to groups' limit --force sync --weight=2
     assert_error 2 'takes no other options' limit sync --remove --rate=1
 }
 
 @test "show says which limit blocks a job" {
-    run_jobqueue 0 limit default a --rate=1 --per=3600
+    run_jobqueue 0 limit --force default a --rate=1 --per=3600
     run_jobqueue 0 push a --group=a
     run_jobqueue 0 push a --group=a --id=second
     run_jobqueue 0 work --exec=true --stop-when-empty
@@ -44,7 +44,7 @@ load helpers
 # Rule K11.
 @test "limit lists a damaged limit as unreadable" {
     require_command sqlite3
-    jobqueue limit sync 'shop:*' --concurrency=2
+    jobqueue limit --force sync 'shop:*' --concurrency=2
     jobqueue limit sync a --concurrency=3
     jobqueue limit sync b --concurrency=4
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \

@@ -118,7 +118,7 @@ load helpers
 
 @test "durations accept units, and a bare number keeps the unit of its option" {
     for pair in 90=90 90s=90 15m=900 15min=900 1.5h=5400 1h30m=5400 2d=172800 1s500ms=1.5; do
-        jobqueue pause q --ttl="${pair%=*}" --json | grep -E "\"ttl\":${pair#*=}(\.000|00)?[,}]"
+        jobqueue pause --force q --ttl="${pair%=*}" --json | grep -E "\"ttl\":${pair#*=}(\.000|00)?[,}]"
     done
     push a --id=a --timeout=2m --backoff=10s,1m --expires=1h
     run_jobqueue 0 show a

@@ -54,7 +54,7 @@ load helpers
 }
 
 @test "a pause or limit of an unknown short name fails" {
-    assert_error 1 'add --exact-name' pause default --name=send
-    assert_error 1 'add --exact-name' limit default --name=send --rate=1
-    run_jobqueue 0 pause default --name=mail.send
+    assert_error 1 'add --exact-name' pause --force default --name=send
+    assert_error 1 'add --exact-name' limit --force default --name=send --rate=1
+    run_jobqueue 0 pause --force default --name=mail.send
 }

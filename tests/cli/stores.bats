@@ -132,13 +132,13 @@ check_dead_jobs() {
 
 check_control() {
     use_store "$1"
-    run_jobqueue 0 pause "$QUEUE" "$QUEUE:x"
+    run_jobqueue 0 pause --force "$QUEUE" "$QUEUE:x"
     assert_stdout_contains "$QUEUE: paused"
     jobqueue resume "$QUEUE:x"
     assert_stats "$QUEUE" '"paused":true' '"paused_until":null'
     assert_stats "$QUEUE:x" '"ready":0' '"paused":false'
     jobqueue resume "$QUEUE"
-    jobqueue pause "$QUEUE" --ttl=0.05
+    jobqueue pause --force "$QUEUE" --ttl=0.05
     wait_until jobqueue_prints '"paused":false' stats "$QUEUE" --json
 
     push_sample_jobs
@@ -199,7 +199,7 @@ check_worker_list() {
 check_worker_control() {
     use_store "$1"
     write_blocking_script handler
-    jobqueue pause "$QUEUE"
+    jobqueue pause --force "$QUEUE"
     push a --queue="$QUEUE" --id="a-$QUEUE"
     start_jobqueue work --exec=./handler --queue="$QUEUE" --timeout-grace=1
     wait_for_log 'watching'

@@ -63,7 +63,7 @@ def test_other_commands_keep_their_help(pool):
 
 def test_hints_name_artisan(pool):
     pool.artisan("jobqueue", "push", "a")
-    pool.artisan("jobqueue", "pause", pool.queue)
+    pool.artisan("jobqueue", "pause", "--force", pool.queue)
     doctor = pool.start("jobqueue", "doctor", "--connection=tested")
     doctor.status()
     assert '"php artisan jobqueue --connection=tested resume"' in doctor.log.read_text()

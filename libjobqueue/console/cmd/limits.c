@@ -63,7 +63,7 @@ static int change_limit(jobq__cli *cli)
                                     "to drop one option, set the limit again without it");
     if (cli->parsed.remove)
         cli->if_missing = JOBQ__IF_MISSING_EMPTY; /* do not create a missing SQLite file */
-    code = jobq__cli_open(cli);
+    code = cli->parsed.remove ? jobq__cli_open(cli) : jobq__cli_open_known_queues(cli, &queue, 1);
     if (code)
         return code;
 

@@ -26,8 +26,8 @@ static bool has_selector(jobq__cli *cli)
     return jobq__selector_label(cli, cli->parsed.selector) != NULL;
 }
 
-/* Opens the store and lists the queues in the arguments. Warns about likely typing errors. */
-static int open_named_queues(jobq__cli *cli, jobq__arg_list *queues)
+/* Opens the store and lists the queues in the arguments. */
+static int open_named_queues(jobq__cli *cli, bool pause, jobq__arg_list *queues)
 {
     int code;
 
@@ -35,8 +35,12 @@ static int open_named_queues(jobq__cli *cli, jobq__arg_list *queues)
         return jobq__cli_usage(cli, "%s needs QUEUE... or --all, or else --worker",
                                cli->command->name);
     code = jobq__cli_split_arguments(cli, queues);
-    if (code == 0)
-        code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    if (pause)
+        return jobq__cli_open_known_queues(cli, queues->items, queues->count);
+
+    code = jobq__cli_open(cli);
     if (code == 0 && !cli->store_missing)
         jobq__cli_warn_unknown_queues(cli, queues->items, queues->count);
     return code;
@@ -129,7 +133,7 @@ static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pau
 {
     if (queues->count == 0) {
         jobq__cli_error(cli, "%s",
-                        pause ? "the store has no queues yet; name them"
+                        pause ? "the store has no queues yet; name them and add --force"
                               : "no queue has such a pause");
         return JOBQ__EXIT_FAILED;
     }
@@ -148,7 +152,8 @@ static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pau
 static int change_pauses(jobq__cli *cli, bool pause)
 {
     jobq__arg_list queues = {0}, changed = {0};
-    int code = cli->parsed.all ? open_all_queues(cli, &queues) : open_named_queues(cli, &queues);
+    int code =
+        cli->parsed.all ? open_all_queues(cli, &queues) : open_named_queues(cli, pause, &queues);
 
     if (code)
         return code;

@@ -14,8 +14,8 @@ export async function populate(site: Site, suffix = "") {
     });
     const fail = { fail: text("refused") };
 
-    site.run(["limit", queue, text("tenant"), "--concurrency=2", "--rate=100", "--per=60"]);
     site.run(["schedule", "nightly", text("report"), "--cron=0 3 29 2 *", `--queue=${queue}`]);
+    site.run(["limit", queue, text("tenant"), "--concurrency=2", "--rate=100", "--per=60"]);
     const [dead, done, running] = site.push(
         job("send", fail, { tries: 2, group: text("tenant"), unique: text("unique") }),
         job("render", { result: text("result") }, { track: true }),
