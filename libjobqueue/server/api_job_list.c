@@ -35,25 +35,6 @@ static bool waits_for_signal(jobq__request *request, const jobq_info *job, const
     return matches;
 }
 
-/* Replies with a list that has only the job `id`. Returns JOBQ_ENOTFOUND without writing if there
- * is none or the lookup runs out of time. The caller then scans, which also matches ids. */
-static int list_job_with_id(jobq__request *request, const char *id)
-{
-    jobq__json *json = request->json;
-    jobq_info *job;
-    const int rc =
-        jobq_queue_find_within(request->queue, /* name */ NULL, id, JOBQ__API_BUDGET_MS, &job);
-
-    if (rc < 0)
-        return rc == JOBQ_EINCOMPLETE ? JOBQ_ENOTFOUND : rc;
-    jobq__json_open(json, "jobs", '[');
-    jobq__api_write_summary(json, job);
-    jobq__json_close(json, ']');
-    jobq__api_write_scan_progress(json, &(jobq_scan_result){.scanned = 1});
-    jobq_info_free(job);
-    return 0;
-}
-
 /* Writes up to `limit` jobs and the cursor, and frees the scan. It reads one more match to learn
  * whether there is another page. The cursor then points to that job. */
 static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limit)
@@ -99,14 +80,7 @@ static int list_jobs(jobq__request *request)
 
     if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
-    /* The search text may be a job's id, which can be looked up without a scan. */
-    if (filter.search && !options.after) {
-        rc = list_job_with_id(request, filter.search);
-        if (rc != JOBQ_ENOTFOUND)
-            return rc;
-    }
 
-    options.matches_short_ids = true;
     if (signal && !filter.state)
         filter.state = "delayed";
     if (!signal && !is_search(&filter)) {
@@ -137,7 +111,6 @@ static int get_breakdown(jobq__request *request)
     if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
 
-    options.matches_short_ids = true;
     if (!is_search(&filter)) {
         options.expected = MAX_JOBS + 1; /* ask for enough jobs to be representative */
         jobq__api_skip_empty_queues(request, &filter, &options);

@@ -81,7 +81,8 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
                                 .older_than_ms = older_than_ms,
                                 .newer_than_ms = newer_than_ms,
                                 .before_ms = before_ms,
-                                .since_ms = since_ms};
+                                .since_ms = since_ms,
+                                .matches_short_ids = true};
     if (size && !jobq__str_size(size, &filter_out->larger_than))
         return jobq__request_fail(
             request, 400, "invalid_argument",

@@ -160,8 +160,8 @@ def test_list_and_search_jobs(api: Api, queue: Queue) -> None:
     }.items():
         assert api.job_ids(search=text, limit=2) == expected, text
     assert sum(page["scanned"] for page in api.pages("jobs", search="nowhere")) == 9
-    exact = api.get("jobs", search=delayed, queue="c", state="dead")
-    assert ([job["id"] for job in exact["jobs"]], exact["scanned"]) == ([delayed], 1)
+    assert api.job_ids(search=delayed) == [delayed]
+    assert api.job_ids(search=delayed, state="dead") == []
 
 
 @every_store

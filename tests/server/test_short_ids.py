@@ -34,6 +34,16 @@ def test_start_or_end_finds_a_waiting_or_done_job(dsn, queue, server, run):
             assert api.job_ids(search=short) == [id]
 
 
+@pytest.mark.parametrize(("text", "count"), [(FIRST, 2), (FIRST[-7:], 1)])
+def test_a_search_for_an_id_lists_the_jobs_that_an_action_changes(queue, server, text, count):
+    api = Api(server)
+    queue.push("mail", id=FIRST)
+    queue.push("audit", {"job": FIRST})
+    listed = api.job_ids(search=text)
+    assert api.post("bulk/cancel", search=text)["affected"] == count
+    assert sorted(api.job_ids(reason="cancelled")) == sorted(listed)
+
+
 def test_every_command_takes_a_short_id(dsn, queue, run):
     queue.push("mail", id=SECOND, queue="b", track=True)
     for command, *rest in ["signal", "go"], ["cancel"], ["rerun"], ["retry"], ["move", "--to=a"]:

@@ -182,7 +182,7 @@ static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
  * Returns 1, 0 or an error code. */
 static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
-    if (s->matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
+    if (s->filter.matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
         return 1;
     return jobq__job_contains(job, &s->filter, store);
 }

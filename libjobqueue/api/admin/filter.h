@@ -38,8 +38,6 @@ typedef struct {
 
     /* Lets a scan save time by not loading payloads and errors, unless the filter tests them. */
     bool needs_only_ids;
-    /* The filter's search text also matches a job if it is an abbreviation of the job's id. */
-    bool matches_short_ids;
     /* Most done jobs are deleted, and leave only a summary in the history. This skips those. */
     bool omits_summaries;
 

@@ -394,7 +394,6 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                         .started_ms = jobq__clock_mono_ms(),
                         .page_size =
                             expected && expected < FIRST_PAGE_SIZE ? expected : FIRST_PAGE_SIZE};
-    scan->selection.matches_short_ids = options->matches_short_ids;
     scan->position.selection = &scan->selection;
     scan->position.in_lifecycle_order = is_for_action;
     scan->error = jobq__scan_position_start(&scan->position, options->after);

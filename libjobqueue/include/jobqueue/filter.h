@@ -52,6 +52,7 @@ typedef struct {
     /* For users who may not see payloads: `search` covers only the job's id, name, group, tags,
      * unique key, workers and error class. */
     bool hide_payloads;
+    bool matches_short_ids; /* `search` also matches the start or end of a UUID job id */
 } jobq_filter;
 
 #define JOBQ_FAILURE_KEY_SIZE 17
@@ -88,7 +89,6 @@ typedef struct {
     /* The jobs may lack payloads and results of more than 4 KiB, which are then not fetched. They
      * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
     bool omits_payloads;
-    bool matches_short_ids; /* `search` also matches the start or end of a UUID job id */
     /* Replaces the store's list of queues, so that a caller that has counted the jobs can skip the
      * empty queues. The callback receives the current queue's name in `queue`, and overwrites it
      * with the next one that may have jobs in `state`. It returns false after the last queue. When
