@@ -80,7 +80,8 @@ class Shop:
     tries = 3  # the environment's default
     is_pool = True
     has_timeouts = True
-    # Whether the application hears of a cancellation that undoes nothing, and of a dead job's.
+    # Whether the application hears of a cancellation with or without undos, and of a dead job's.
+    reports_cancel_with_undos = True
     reports_cancel_without_undos = True
     reports_cancel_of_dead_job = True
 
@@ -156,7 +157,9 @@ class Order:
             return self.expected.state != "done"
         if self.case.event == "bug":
             return self.shop.reports_cancel_of_dead_job
-        return "release" in self.expected.requests or self.shop.reports_cancel_without_undos
+        if "release" in self.expected.requests:
+            return self.shop.reports_cancel_with_undos
+        return self.shop.reports_cancel_without_undos
 
     def differences(self, job, rows):
         committed = [row[1:] for row in rows if row[0] == self.name]

@@ -8,7 +8,6 @@ namespace JobQueue\Laravel;
 use Illuminate\Bus\Batch;
 use Illuminate\Bus\DatabaseBatchRepository;
 use Illuminate\Contracts\Foundation\Application;
-use Illuminate\Support\Arr;
 use JobQueue\Internal\QueueInternals;
 
 /**
@@ -18,8 +17,6 @@ use JobQueue\Internal\QueueInternals;
  * command line cannot read Laravel's table. This class therefore stores a "refusal" for each cancelled batch: the
  * message with which the store refuses to retry its jobs. Deleting or pruning the batch removes the refusal.
  *
- * It also lets BatchEraser read and delete the callbacks of batches, which may hold personal data.
- *
  * The class is not final, so that tests can mock it.
  *
  * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
@@ -28,8 +25,6 @@ use JobQueue\Internal\QueueInternals;
  */
 class Batches extends DatabaseBatchRepository
 {
-    private const CALLBACKS = ['before', 'progress', 'then', 'catch', 'failure', 'finally'];
-
     public function __construct(private readonly Application $app, DatabaseBatchRepository $stock)
     {
         parent::__construct($stock->factory, $stock->connection, $stock->table);
@@ -68,36 +63,6 @@ class Batches extends DatabaseBatchRepository
     public function pruneCancelled(\DateTimeInterface $before, ...$arguments)
     {
         return $this->pruneWithRefusals($before, fn() => parent::pruneCancelled($before, ...$arguments));
-    }
-
-    /**
-     * Yields the rows of the batches that have callbacks. Their `options` stay serialized, because unserializing a
-     * closure would load the Eloquent models that it has captured.
-     *
-     * @return \Generator<object>
-     */
-    public function rowsWithCallbacks(): \Generator
-    {
-        if (!$this->connection->getSchemaBuilder()->hasTable($this->table)) {
-            return;
-        }
-        foreach ($this->connection->table($this->table)->useWritePdo()->lazyById(100) as $row) {
-            // On PostgreSQL, Laravel encodes this column.
-            $row->options = base64_decode((string) $row->options, true) ?: (string) $row->options;
-            if (Arr::hasAny(SerializedJob::propertiesOf($row->options), self::CALLBACKS)) {
-                yield $row;
-            }
-        }
-    }
-
-    /** Removes the callbacks from a row of rowsWithCallbacks(). The batch stays, because its jobs may look it up. */
-    public function deleteCallbacks(object $row): void
-    {
-        $options = Arr::except(SerializedJob::propertiesOf($row->options), self::CALLBACKS);
-        $this->connection
-            ->table($this->table)
-            ->where('id', $row->id)
-            ->update(['options' => $this->serialize($options)]);
     }
 
     /** Calls $prune, removes the refusals of the batches that it has deleted, and returns its count. */

@@ -13,7 +13,6 @@ use JobQueue\Shared\CommandLine;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Input\InputInterface;
-use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
 /**
@@ -25,10 +24,6 @@ use Symfony\Component\Console\Output\OutputInterface;
 #[AsCommand(name: 'jobqueue')]
 final class ConsoleCommand extends Command
 {
-    private const DELETION_NOTE =
-        'note: only an erasure (forget --state=any with --tag, --arg, --group or --search) releases the unique lock ' .
-        'of a waiting job and updates its batch; otherwise, cancel the job and let a worker fail it first';
-
     protected $signature = 'jobqueue
         {arguments?* : A command with its arguments and options}
         {--connection= : The name of the queue connection}';
@@ -106,28 +101,6 @@ final class ConsoleCommand extends Command
             }
         }
 
-        $output = $this->output->getOutput();
-        if ($output instanceof ConsoleOutputInterface && self::needsDeletionNote($line)) {
-            $this->output->getErrorStyle()->writeln(self::DELETION_NOTE);
-        }
-
-        return $line->run($driver->native(), $output);
-    }
-
-    /**
-     * Whether the command may delete waiting jobs without releasing their unique locks or updating their batches. Only
-     * an erasure, which deletes one person's jobs in all states, does those things. Without --state, `forget` deletes
-     * only failed jobs.
-     */
-    private static function needsDeletionNote(CommandLine $line): bool
-    {
-        $options = implode(' ', $line->words);
-        $isErasure = preg_match('/--state[= ]any\b/', $options) && preg_match('/--(tag|arg|group|search)/', $options);
-
-        return match ($line->command()) {
-            'clear' => true,
-            'forget' => str_contains($options, '--state') && !$isErasure,
-            default => false,
-        };
+        return $line->run($driver->native(), $this->output->getOutput());
     }
 }

@@ -14,6 +14,7 @@ use JobQueue\RecordedException;
 /**
  * A job that jobqueue itself has marked as dead (permanently failed or cancelled), in the form of a job of Laravel.
  * PoolWorker lets Laravel fail it without running it, so that failed() is called and its batch and locks are updated.
+ * A cancelled job only releases its unique lock.
  *
  * @internal
  */
@@ -38,8 +39,8 @@ final class DeadJob extends Base implements JobContract
     }
 
     /**
-     * Whether Laravel's fail() has already run for a dead job. It has for a job that threw on its last try, but not for
-     * one that was cancelled while it waited. Callers must not fail a job twice, or its batch would count it twice.
+     * Whether Laravel's fail() has already run for a dead job that was not cancelled. Callers must not fail a job
+     * twice, or its batch would count it twice.
      *
      * The store has no flag for this, so it is inferred from the reason of the job's death and from its last attempt.
      *
@@ -55,8 +56,7 @@ final class DeadJob extends Base implements JobContract
             return true;
         }
 
-        // Other reasons do not tell. A `cancelled` job may have been waiting, or it may have been running and then been
-        // failed by Laravel. In the second case, its history ends with a failed attempt that was not retried.
+        // With another reason, a job that Laravel has failed ends with a failed attempt that was not retried.
         $lastAttempt = last($info->history);
         $hasFailed = $info->failures > 0 && ($lastAttempt['outcome'] ?? null) === 'failed';
         $wasRetried = isset($lastAttempt['trace']); // The history has a trace only for an attempt that was retried.
@@ -66,9 +66,13 @@ final class DeadJob extends Base implements JobContract
 
         // Laravel fails a job with an exception, so the attempt normally has that exception's class. The class can be
         // missing if the job was running its undos, the functions that reverse its steps (see Job::checkUndos()). The
-        // reason is then `cancelled` if they ran after a cancellation, `undo_failed` if one of them failed, or
-        // `not_retryable` if the job did not reach one.
-        return $lastAttempt['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
+        // reason is then `undo_failed` if one of them failed, or `not_retryable` if the job did not reach one.
+        return $lastAttempt['class'] || in_array($info->reason, ['undo_failed', 'not_retryable'], true);
+    }
+
+    public function isCancelled(): bool
+    {
+        return $this->info->reason === 'cancelled';
     }
 
     /** Unlike jobqueue, Laravel counts a release as an attempt. */

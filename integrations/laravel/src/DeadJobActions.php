@@ -6,9 +6,9 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Support\Arr;
+use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
 use JobQueue\JobInfo;
-use JobQueue\NotFound;
 use JobQueue\State;
 
 /**
@@ -36,8 +36,9 @@ final class DeadJobActions
      * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
      * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
      * @return string|null null if both the dead job and its row are gone, so someone else may have retried it
-     * @throws DuplicateJob a queued job has the same unique key
-     * @throws \ValueError the stored job is running or has been cancelled, or the store refuses to retry it
+     * @throws DuplicateJob a queued job has the unique key of the new job
+     * @throws \ValueError the stored job is running or has been cancelled
+     * @throws ActionIncomplete the store refuses to retry the dead job
      */
     public function retryPayload(
         string $payload,
@@ -83,7 +84,7 @@ final class DeadJobActions
             throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
         }
         if (self::needsReplacement($info, $fields, $queue)) {
-            $wasDeleted = $this->forget($id);
+            $wasDeleted = $this->delete($id);
 
             // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
             return !$wasDeleted;
@@ -107,27 +108,32 @@ final class DeadJobActions
     /**
      * Requeues a dead job. Returns false if the job is not dead.
      *
-     * @throws DuplicateJob a queued job has the same unique key
+     * @throws ActionIncomplete the store refuses, for example because a queued job has the same unique key
      */
     public function retry(string $id): bool
     {
-        try {
-            return (bool) $this->driver->native()->retry($id, state: State::Dead);
-        } catch (NotFound) {
-            return false;
-        }
+        return self::ifDead(fn() => $this->driver->native()->retry($id, state: State::Dead));
     }
 
     /**
-     * Deletes a dead or cancelled job. Returns false if there is none.
-     * @throws \JobQueue\ActionIncomplete it has steps that may still have to be reversed
+     * Deletes a dead or cancelled job, but not its row. Returns false if there is none.
+     *
+     * @throws ActionIncomplete it has pending undos
      */
-    public function forget(string $id, bool $dryRun = false): bool
+    public function delete(string $id, bool $dryRun = false): bool
+    {
+        $delete = static fn($native) => $native->delete($id, state: State::Dead, dryRun: $dryRun);
+
+        return self::ifDead(fn() => $this->driver->withoutDeletionListener($delete));
+    }
+
+    /** Runs an action on one dead job, and returns false if there is no such job. */
+    private static function ifDead(\Closure $action): bool
     {
         try {
-            return (bool) $this->driver->native()->forget($id, state: State::Dead, dryRun: $dryRun);
-        } catch (NotFound) {
-            return false;
+            return $action() > 0;
+        } catch (ActionIncomplete $e) {
+            return array_intersect($e->reasons, ['not_found', 'wrong_state']) ? false : throw $e;
         }
     }
 }

@@ -44,10 +44,12 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return parent::forget($id, ...$arguments);
     }
 
-    /** Deletes only the row, and leaves the job in the store. */
-    public function forgetRow(string $uuid): void
+    /** Deletes only the rows, and leaves the jobs in the store. */
+    public function forgetRows(array $uuids): void
     {
-        parent::forget($uuid);
+        if ($this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table)) {
+            $this->getTable()->whereIn('uuid', $uuids)->delete();
+        }
     }
 
     public function flush($hours = null, ...$arguments)
@@ -145,7 +147,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         $forgetEach = function () use ($connection, $ids, $dryRun, &$refusals): void {
             foreach ($ids as $key => $id) {
                 try {
-                    Queue::of($this->app, $connection)?->deadJobActions()->forget($id, $dryRun);
+                    Queue::of($this->app, $connection)?->deadJobActions()->delete($id, $dryRun);
                 } catch (ActionIncomplete $e) {
                     $refusals[$key] = $e;
                 }

@@ -71,7 +71,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         return array_values(array_unique([...$deadIds, ...$this->idsInTable($queue, ...$arguments)]));
     }
 
-    public function idsInTable($queue = null, ...$arguments): array
+    private function idsInTable($queue = null, ...$arguments): array
     {
         return $this->hasTable() ? parent::ids($queue, ...$arguments) : [];
     }
@@ -136,16 +136,16 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     public function forget($id, ...$arguments)
     {
         $dead = $this->findDead($id);
-        $wasDead = $dead && Queue::of($this->app, $dead->connection)->deadJobActions()->forget($dead->id);
+        $wasDead = $dead && Queue::of($this->app, $dead->connection)->deadJobActions()->delete($dead->id);
 
         return ($this->hasTable() && parent::forget($id, ...$arguments)) || $wasDead;
     }
 
-    /** Deletes the row that a job has if it failed under the driver `database-uuids`. */
-    public function forgetRow(string $uuid): void
+    /** Deletes the rows that jobs have if they failed under the driver `database-uuids`. */
+    public function forgetRows(array $uuids): void
     {
         if ($this->hasTable()) {
-            parent::forget($uuid);
+            $this->getTable()->whereIn('uuid', $uuids)->delete();
         }
     }
 
@@ -176,7 +176,9 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             $names = $driver->deadJobs($queue, $olderThan, reason: 'any')->pluck('name')->unique(strict: true);
             foreach ($names as $name) {
                 try {
-                    $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
+                    $deleted += $driver->withoutDeletionListener(
+                        static fn($native) => $native->delete(queue: $queue, name: $name, olderThan: $olderThan),
+                    );
                 } catch (ActionIncomplete $e) {
                     // The store keeps a job that may still have to reverse its steps. The others are deleted anyway.
                     $refusal ??= $e;

@@ -22,7 +22,6 @@ use JobQueue\Internal\Arguments;
  * - Steps (see HasSteps): these are parts of handle() whose results are stored, so that a job can pause and resume in a
  *   later run. Missing models, middleware and locks must not discard or block such a half-finished job. A step can have
  *   an "undo", a callback that reverses it, such as a refund for a charge.
- * - Inheritance: the later jobs of a chain or batch get this job's tags, so that a search for "User:42" finds them too.
  * - Privacy: sensitive arguments are masked, and those of an encrypted chain are hidden.
  * - Moved jobs: a chain follows a job that an operator has moved to another queue.
  *
@@ -90,11 +89,9 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         // If a middleware skipped a job that has done half of its steps, Laravel would take the job for successful.
         // This pipeline postpones or fails such a job instead. It is null for a job without stored steps or middleware.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
-        $run = $pipeline
-            ? fn() => $pipeline->run($this->dispatchWithoutMiddleware(...))
-            : fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments);
-        // Any jobs that $run adds to a batch inherit from this job.
-        $result = JobOptions::inheriting(BatchInheritance::forAddedJobs($this->job, $command), $run);
+        $result = $pipeline
+            ? $pipeline->run($this->dispatchWithoutMiddleware(...))
+            : parent::dispatchThroughMiddleware($job, $command, ...$arguments);
 
         // These throw if the job has left a transaction open or has run its undos, so that Laravel does not take it for
         // successful.
@@ -130,17 +127,14 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     }
 
     /**
-     * Dispatches the next job of the chain with this job's tags. If this job is encrypted, the rest of its chain was
-     * encrypted with it, so the dashboard must not show the next job's arguments either.
+     * Dispatches the next job of the chain. If this job is encrypted, the rest of its chain was encrypted with it, so
+     * the dashboard must not show the next job's arguments either.
      */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
         try {
-            JobOptions::inheriting(
-                empty($command->chained) ? [] : Inheritance::from($this->job),
-                fn() => parent::ensureNextJobInChainIsDispatched($command, ...$arguments),
-            );
+            parent::ensureNextJobInChainIsDispatched($command, ...$arguments);
         } finally {
             JobArguments::$continuesHiddenChain = false;
         }
@@ -152,10 +146,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {
-        JobOptions::inheriting(
-            isset($command->batchId) ? BatchInheritance::forJobAfterBatch($this->job) : [],
-            fn() => parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments),
-        );
+        parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments);
         if (isset($command->batchId)) {
             $this->transactions->rollBackAndReport();
         }

@@ -245,7 +245,7 @@ final class Job extends Base implements JobContract
         $wasRetried = $this->deliveriesBeforeRetry() > 0;
         $failer = $wasRetried ? $this->container->make('queue.failer') : null;
         if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
-            rescue(fn() => $failer->forgetRow((string) $this->uuid()));
+            rescue(fn() => $failer->forgetRows([(string) $this->uuid()]));
         }
     }
 
@@ -400,16 +400,11 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /**
-     * Settles the job as released, and records the attempt's exception if there is one.
-     *
-     * A cancelled job becomes dead instead. Its exception is left out, because PoolWorker would conclude from it that
-     * Laravel has already failed the job, and would not call failed().
-     */
+    /** Settles the job as released, with the attempt's exception if there is one. A cancelled job becomes dead. */
     private function releaseInStore(int|float $seconds): void
     {
-        $error = !$this->settled && $this->thrown && !$this->native->isCancelled() ? $this->thrown : null;
-        $this->settle(fn() => $this->native->release(max(0, $seconds), $error), $error);
+        $this->settle(fn() => $this->native->release(max(0, $seconds), $this->thrown), $this->thrown);
+        $this->releaseLockIfCancelled();
     }
 
     /**
@@ -508,14 +503,15 @@ final class Job extends Base implements JobContract
             $this->native,
             self::toThrowable($e),
         );
-        if ($failure->isCancellation && $this->settleIfAnotherRunReports($failure->error)) {
+        if ($failure->isCancellation) {
+            $this->endAsCancelled($failure->error);
+
             return;
         }
         $hadNoTriesLeft = $this->isCausedByEarlierAttempt($failure->error) && !$this->standsForPreviousAttempt;
         if ($hadNoTriesLeft) {
             $failure->addLastError(); // "Attempted too many times" would not tell that the last attempt crashed.
         }
-        $failure->noteExternalRecord(); // Erasing a user's jobs has to know that failed_jobs has copies.
         if (!$this->fired && !$this->failed) {
             $this->deleteStaleFailedRow(); // For a job that has run, fireGuarded() has done this.
         }
@@ -526,26 +522,32 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /**
-     * A cancelled job may run several times for its undos, but failed() and JobFailed must occur only once. If an
-     * earlier or a later run is responsible for them, this settles the job and returns true.
-     */
-    private function settleIfAnotherRunReports(\Throwable $error): bool
+    /** Ends the run without failed() and JobFailed, and leaves the job pending in its batch. */
+    private function endAsCancelled(\Throwable $error): void
     {
-        // The job was dead already, and ran again only for its undos. Its failure was reported when it died.
-        if ($error instanceof JobUndone && $error->wasDead) {
-            $this->markAsFailed();
-            $this->delete();
-
-            return true;
-        }
-        // If undos are pending, the run that finishes them reports the failure.
         $this->suspended = $this->suspendToUndo($error);
         if ($this->suspended) {
             $this->releaseInStore(0);
-        }
 
-        return $this->suspended;
+            return;
+        }
+        $this->markAsFailed(); // Keeps Laravel from retrying the job, and from continuing its chain.
+        $this->delete();
+        $this->releaseLockIfCancelled();
+    }
+
+    /** Does for queue:work what a pool does in the job's failure hook. */
+    private function releaseLockIfCancelled(): void
+    {
+        if ($this->inPool || !UniqueLocks::isUnique($this->payload())) {
+            return;
+        }
+        rescue(function (): void {
+            $info = $this->driver->native()->find($this->native->id);
+            if ($info?->reason === 'cancelled') {
+                $this->container->make(UniqueLocks::class)->releaseCancelled($info, $this->payload());
+            }
+        });
     }
 
     /**

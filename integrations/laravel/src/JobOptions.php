@@ -29,41 +29,21 @@ use JobQueue\Laravel\Attributes\Unique;
  *
  *     ['tags' => ['App\Models\User:42'], 'jobqueue' => ['priority' => 5]]
  *
- * `jobqueue forget` erases one user's jobs, and must also find the jobs that follow from them. In the chain
- * [ExportUser, SendArchive], the second job therefore inherits from the first:
- *
- * 1. Inheritance::from() collects ExportUser's tags, and an "origin" that identifies that job and its arguments.
- * 2. inheriting() keeps them in a static property while Laravel dispatches SendArchive, because Laravel's code cannot
- *    pass them along.
- * 3. The JobOptions of SendArchive reads that property, and adds them to the job's own options.
- *
  * @internal
  */
 final class JobOptions
 {
-    /**
-     * A field of Laravel's payload, for a chain such as [A, a batch, B]. The batch's last job dispatches B, so each of
-     * its jobs carries in this field what B inherits from A.
-     */
-    public const CHAIN_FIELD = 'jobqueueChain';
-
     private const MAX_TAGS = 16;
     private const MAX_TAG_BYTES = 128;
 
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
-    /** @var array<string, mixed> the argument of the inheriting() call in progress, or empty */
-    private static array $inheritance = [];
-
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
 
     /** @var list<mixed> what is passed to methods such as tags(): the event for a listener, and otherwise nothing */
     private readonly array $methodArguments;
-
-    /** @var array<string, mixed> what this job inherits, with the keys that inheriting() describes */
-    private readonly array $inherited;
 
     public function __construct(private readonly object $job, private readonly Store $store)
     {
@@ -75,7 +55,6 @@ final class JobOptions
             default => $job,
         };
         $this->methodArguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
-        $this->inherited = self::inheritanceFor($job);
     }
 
     /**
@@ -91,38 +70,20 @@ final class JobOptions
         $options = [
             'group' => $group === '' ? null : $group,
             'priority' => $this->priority(),
-            'context' => $this->context() ?: null,
+            'context' => $this->canBeRerun() ? null : ['$no_rerun' => '1'],
             ...$this->deduplication($group),
         ];
 
-        return array_filter([
-            'tags' => $this->tags(),
-            'jobqueue' => Arr::whereNotNull($options),
-            self::CHAIN_FIELD => $this->inherited['afterBatch'] ?? null,
-        ]);
+        return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
     }
 
-    /**
-     * Returns the metadata that is needed to erase the job. The "$" is part of each key:
-     *
-     * - $origin: the job from which this one derives.
-     * - $eraser: Laravel must take part in erasing the job, because the job has a chain, batch or unique lock.
-     * - $container: the job only dispatches the jobs inside it.
-     *
-     * @return array<string, string> see "Reserved context entries" in doc/reference/payload.md
-     */
-    private function context(): array
+    /** A copy of the job would repeat the rest of its chain, count twice in its batch, or bypass its unique lock. */
+    private function canBeRerun(): bool
     {
-        $job = $this->job;
-        $context = isset($this->inherited['origin']) ? ['$origin' => $this->inherited['origin']] : [];
-        if ($job instanceof ChainedBatch) {
-            return $context + ['$eraser' => Eraser::FRAMEWORK, '$container' => '1'];
-        }
-        if (!empty($job->chained) || !empty($job->batchId) || $this->subject instanceof ShouldBeUnique) {
-            $context['$eraser'] = Eraser::FRAMEWORK;
-        }
-
-        return $context;
+        return empty($this->job->chained) &&
+            empty($this->job->batchId) &&
+            !($this->job instanceof ChainedBatch) &&
+            !($this->subject instanceof ShouldBeUnique);
     }
 
     private function priority(): ?int
@@ -168,8 +129,8 @@ final class JobOptions
     }
 
     /**
-     * Returns the job's tags: "batch:ID" if it is in a batch, those from the application's tags() methods, and the
-     * inherited ones. If the application declares none, each of the job's models becomes a tag, as in Horizon.
+     * Returns the job's tags: "batch:ID" if it is in a batch, and those from the application's tags() methods. If the
+     * application declares none, each of the job's models becomes a tag, as in Horizon.
      *
      * @return list<string>
      */
@@ -177,9 +138,8 @@ final class JobOptions
     {
         $events = array_filter($this->methodArguments, is_object(...));
         $tags = $this->applicationTags($events) ?: $this->models($events);
-        $own = self::storableTags([$this->batchTag(), ...$tags]);
 
-        return $this->inherited ? Inheritance::mergeTags($own, $this->inherited['tags']) : $own;
+        return self::storableTags([$this->batchTag(), ...$tags]);
     }
 
     /** Returns the tag by which the store and the dashboard link a job to its batch, or "" outside a batch. */
@@ -333,41 +293,12 @@ final class JobOptions
     }
 
     /**
-     * Calls $dispatch. Each job that is dispatched during the call inherits the given tags and origin.
-     *
-     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array, batchId?: string} $inheritance
-     *     `afterBatch` becomes CHAIN_FIELD. With `batchId`, only the jobs of that batch inherit.
-     */
-    public static function inheriting(array $inheritance, \Closure $dispatch): mixed
-    {
-        $outer = self::$inheritance;
-        self::$inheritance = $inheritance;
-        try {
-            return $dispatch();
-        } finally {
-            self::$inheritance = $outer;
-        }
-    }
-
-    private static function inheritanceFor(object $job): array
-    {
-        $onlyForBatch = self::$inheritance['batchId'] ?? null;
-        $applies = $onlyForBatch === null || $onlyForBatch === ($job->batchId ?? null);
-
-        return $applies ? self::$inheritance : [];
-    }
-
-    /**
      * Returns the id of the job's batch, if any. It is in the first tag, which is readable even in an encrypted job.
      */
     public static function batchIdOf(string $payload): ?string
     {
-        return self::batchIdIn(json_decode($payload, true)['tags'][0] ?? '');
-    }
+        $tag = json_decode($payload, true)['tags'][0] ?? '';
 
-    /** Returns the id in a tag "batch:ID", or null for other tags. */
-    public static function batchIdIn(string $tag): ?string
-    {
         return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
     }
 }

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Container\Container;
-use Illuminate\Queue\Failed\NullFailedJobProvider;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 use JobQueue\JobUndone;
@@ -16,8 +15,7 @@ use JobQueue\RecordedException;
  * The failure of a job that will not be retried. Job creates it, and it controls what Laravel's failed-job driver (the
  * service `queue.failer`, normally the table failed_jobs) records.
  *
- * A job that an operator has cancelled also ends as a failure. It gets no row in failed_jobs, because `queue:retry all`
- * would run it again.
+ * If the job was cancelled while it ran, Laravel is not told of the failure, which would cancel the job's batch.
  *
  * @internal
  */
@@ -45,7 +43,7 @@ final class PermanentFailure
 
     /**
      * Calls Laravel's fail(), which calls delete() and the job's failed(), and dispatches JobFailed. For that call, the
-     * failed-job driver is replaced if it must record nothing (a cancelled job) or must mask secrets in the exception.
+     * failed-job driver is replaced if it must mask secrets in the exception.
      */
     public function record(\Closure $laravelFail): void
     {
@@ -53,9 +51,7 @@ final class PermanentFailure
         $this->usesFailedJobTable = $failer instanceof FailedJobTable;
         $masked = MaskedException::of($this->error, $this->native);
         try {
-            if ($this->isCancellation) {
-                $this->container->instance('queue.failer', new NullFailedJobProvider());
-            } elseif ($masked) {
+            if ($masked) {
                 $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
             }
             // failed() or a listener may retry this job before the store has recorded its failure. The queue driver
@@ -64,7 +60,7 @@ final class PermanentFailure
             $laravelFail();
         } finally {
             $this->driver->failingId = null;
-            if ($this->isCancellation || $masked) {
+            if ($masked) {
                 $this->container->instance('queue.failer', $failer);
             }
         }
@@ -72,22 +68,11 @@ final class PermanentFailure
 
     /**
      * Whether the job must also stay in the store. A cancelled job has no other record, and the failed-job driver
-     * FailedJobTable keeps every job there for its history. Call this only once record() has begun.
+     * FailedJobTable keeps every job there for its history. The latter is known once record() has begun.
      */
     public function keepsJobInStore(): bool
     {
         return $this->usesFailedJobTable || $this->isCancellation;
-    }
-
-    /**
-     * If the failed-job driver keeps a copy of the job outside the store, notes that in the store. A command that
-     * erases someone's jobs then knows that such copies exist.
-     */
-    public function noteExternalRecord(): void
-    {
-        if (!$this->isCancellation) {
-            (new FailedJobEraser($this->container, $this->driver))->noteFailure();
-        }
     }
 
     /**

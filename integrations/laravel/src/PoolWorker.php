@@ -418,44 +418,31 @@ final class PoolWorker extends Worker
     // ---- Jobs that have failed outside Laravel ----------------------------------------------------------------------
 
     /**
-     * Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks
-     * are updated.
+     * Fails a job that jobqueue rather than Laravel gave up on, so that its batch and locks are updated. A cancelled
+     * job is no failure, and passes through the worker only to release a unique lock, which may be in a tenant's cache.
      */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        if ($info->state !== State::Dead || DeadJob::wasFailedByLaravel($info) || Payload::envelopeOf($info) === null) {
+        if ($info->state !== State::Dead || Payload::envelopeOf($info) === null) {
+            return;
+        }
+        $job = new DeadJob($this->app, $info, $this->connectionName, $cause);
+        $needsWorker = $job->isCancelled()
+            ? UniqueLocks::isUnique($job->payload())
+            : !DeadJob::wasFailedByLaravel($info);
+        if (!$needsWorker) {
             return;
         }
         $this->checksValidUntilNs = 0;
         if ($this->resetScope) {
             ($this->resetScope)();
         }
-        $this->runJob(
-            new DeadJob($this->app, $info, $this->connectionName, $cause),
-            $this->connectionName,
-            $this->workerOptions,
-        );
-    }
-
-    /**
-     * Processes a job, but does not rethrow the error of a cancelled one. Cancelling thousands of jobs would otherwise
-     * send as many reports to the error tracker.
-     */
-    public function process($connectionName, $job, WorkerOptions $options, ...$arguments)
-    {
-        try {
-            parent::process($connectionName, $job, $options, ...$arguments);
-        } catch (\Throwable $e) {
-            $isCancellation = $job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error;
-            if (!$isCancellation) {
-                throw $e;
-            }
-        }
+        $this->runJob($job, $this->connectionName, $this->workerOptions);
     }
 
     /**
      * Also reports two failures that Laravel could not see when they happened:
-     * - jobqueue itself has failed the job, for example because it was cancelled (see handleDeadJob()).
+     * - jobqueue itself has ended the job (see handleDeadJob()).
      * - The previous attempt timed out, and its process was killed.
      *
      * They are reported here because Laravel calls this method right after JobProcessing, whose listeners restore the
@@ -463,6 +450,12 @@ final class PoolWorker extends Worker
      */
     protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
     {
+        if ($job instanceof DeadJob && $job->isCancelled()) {
+            rescue(fn() => $this->app->make(UniqueLocks::class)->releaseCancelled($job->info, $job->payload()));
+            $job->delete(); // Laravel then raises JobProcessed without running the job. The store keeps it.
+
+            return;
+        }
         if ($job instanceof DeadJob) {
             $job->fail($job->error);
 

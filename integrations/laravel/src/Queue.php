@@ -18,6 +18,7 @@ use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
+use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\NotFound;
@@ -109,7 +110,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
-        $this->registerEraser($native);
+        self::listenToDeletions($native);
     }
 
     /**
@@ -151,7 +152,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)
         ) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
-            $this->registerEraser($this->native);
+            self::listenToDeletions($this->native);
             $this->emulatesDatabase = true;
             $this->tracedQueue = null;
             $this->limitsStored = false;
@@ -212,6 +213,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return $this->deadJobActions()->retryPayload($payload, $queue, onDuplicate: null);
         } catch (DuplicateJob $e) {
             return $e->id;
+        } catch (ActionIncomplete $e) {
+            return array_search('duplicate', $e->reasons, true) ?: throw $e;
         }
     }
 
@@ -472,7 +475,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function clear($queue = null, ...$arguments): int
     {
-        return $this->native()->clear($this->getQueue($queue));
+        return $this->withoutDeletionListener(fn(Native $native) => $native->clear($this->getQueue($queue)));
     }
 
     /** @internal */
@@ -534,32 +537,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Returns a hash that identifies the store. It is equal for connections with the same DSN, prefix and schema.
+     * Calls $delete with the store, and leaves failed_jobs, locks and batches alone, as Laravel's own commands do.
      *
      * @internal
+     * @param \Closure(Native): int $delete
      */
-    public function location(): string
+    public function withoutDeletionListener(\Closure $delete): int
     {
-        $namespace = Arr::only($this->settings['options'] ?? [], ['prefix', 'schema']);
-
-        return hash('sha256', serialize([$this->container->make(Store::class)->dsn($this->settings), $namespace]));
+        $native = $this->native();
+        QueueInternals::setDeletionListener($native, null);
+        try {
+            return $delete($native);
+        } finally {
+            self::listenToDeletions($native);
+        }
     }
 
-    /**
-     * Extends the erasure of jobs, such as all of one user's, to what only Laravel knows: the rows of failed_jobs, the
-     * chained jobs inside a payload, and the cleanup after a deleted job.
-     */
-    private function registerEraser(Native $native): void
+    private static function listenToDeletions(Native $native): void
     {
-        // A strong reference would keep the store's connection open until the next garbage collection.
-        $driver = \WeakReference::create($this);
-        QueueInternals::setEraser(
-            $native,
-            Eraser::FRAMEWORK,
-            erase: static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
-            listEmbedded: static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
-            jobDeleted: static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
-        );
+        QueueInternals::setDeletionListener($native, static fn(array $jobs) => app(DeletionListener::class)($jobs));
     }
 
     /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */

@@ -12,7 +12,7 @@ use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
  * queue:retry-batch. Laravel's command hides why a job was not retried, and succeeds all the same. It would also retry
- * the jobs that were cancelled, which a batch counts as failed.
+ * a job that was cancelled after it had failed.
  *
  * @internal
  */
@@ -21,7 +21,7 @@ final class RetryBatchCommand extends Base
 {
     public function __construct()
     {
-        $this->signature .= ' {--force : Also retry cancelled jobs and the jobs of a cancelled batch}';
+        $this->signature .= ' {--force : Also retry failed jobs if they or their batch have been cancelled}';
         parent::__construct();
     }
 

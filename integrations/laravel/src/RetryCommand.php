@@ -9,6 +9,7 @@ use Illuminate\Bus\BatchRepository;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Console\RetryCommand as Base;
 use Illuminate\Queue\Events\JobRetryRequested;
+use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
 use JobQueue\Internal\QueueInternals;
 use Symfony\Component\Console\Attribute\AsCommand;
@@ -67,7 +68,7 @@ final class RetryCommand extends Base
                         'Retry it when that job has ended.',
                 );
                 $skipped++;
-            } catch (\ValueError $e) {
+            } catch (ActionIncomplete | \ValueError $e) {
                 $this->components->warn(ucfirst($e->getMessage()));
                 $skipped++;
             }
@@ -90,7 +91,7 @@ final class RetryCommand extends Base
     /**
      * Retries one job. Returns false if another client has retried or deleted it meanwhile.
      *
-     * @throws \ValueError the retry is refused, for example because the job's batch is cancelled
+     * @throws ActionIncomplete|\ValueError the retry is refused, for example because the job's batch is cancelled
      */
     private function retry(object $row): bool
     {
@@ -155,7 +156,7 @@ final class RetryCommand extends Base
         }
         if ($failer instanceof FailedJobTable) {
             // Its forget() would also delete the dead job, and so lose a job that has already failed again.
-            $failer->forgetRow($row->id);
+            $failer->forgetRows([$row->id]);
         } else {
             $failer->forget($row->id);
         }

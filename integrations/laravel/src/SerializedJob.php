@@ -5,16 +5,14 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-use Illuminate\Bus\ChainedBatch;
 use Illuminate\Contracts\Database\ModelIdentifier;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Eloquent\Relations\Relation;
 use Illuminate\Support\Arr;
 
 /**
- * Finds the tags and arguments of a job that exists only in serialized form: a later member of a chain, or a failed job
- * of another driver. Filters need them, for example to erase one person's jobs (see Eraser). As in Laravel's
- * payload, a "command" is a job object after serialize().
+ * Reads a job that exists only in serialized form, such as a deleted job or one that is given to pushRaw(). As in
+ * Laravel's payload, a "command" is a job object after serialize().
  *
  * A plain unserialize() would load the job's models, which may be gone. parse() therefore allows no classes, so that
  * PHP returns "incomplete" objects with only a class name and properties. restore() then builds the real objects from
@@ -38,23 +36,10 @@ final class SerializedJob
         return Job::isEncrypted($fields) ? rescue(static fn() => decrypt($command), '', report: false) : $command;
     }
 
-    /**
-     * Returns the properties of a serialized object, or the entries of an array. Objects among them stay incomplete.
-     */
+    /** Returns the properties of a serialized object. Objects among them stay incomplete. */
     public static function propertiesOf(string $command): array
     {
         return (array) self::parse($command);
-    }
-
-    /** @return list<string> the serialized jobs that follow this one in its chain, including those in batches */
-    public static function chainOf(string $command): array
-    {
-        $properties = self::propertiesOf($command);
-        // If this job stands for a batch within the chain, the jobs of that batch are still to come as well.
-        $ownBatch = self::classOf($properties) === ChainedBatch::class ? self::parse($command) : [];
-        $laterJobs = array_map(self::parse(...), $properties['chained'] ?? []);
-
-        return self::flatten([$ownBatch, $laterJobs]);
     }
 
     /**
@@ -63,7 +48,7 @@ final class SerializedJob
      * @param bool $isHidden whether to omit the arguments, as for an encrypted job; their field is then false
      * @return array<string, mixed>
      */
-    public static function payloadFields(string $command, bool $isHidden): array
+    private static function payloadFields(string $command, bool $isHidden): array
     {
         try {
             $job = self::restore(self::parse($command), depth: 0);
@@ -84,8 +69,7 @@ final class SerializedJob
 
     /**
      * Like payloadFields(), for pushing a decoded payload that lacks those fields, such as that of another driver.
-     * Returns only what is needed to find and erase the job. Options that affect how it runs, such as its priority or
-     * unique key, are left out.
+     * Options that affect how the job runs, such as its priority or unique key, are left out.
      */
     public static function recoveredFields(array $fields): array
     {
@@ -96,64 +80,12 @@ final class SerializedJob
     }
 
     /**
-     * Builds a payload from the variables that a closure has captured, as parse() returns them. For `use ($user)`, the
-     * data is ['user' => 42] and the tag is "App\Models\User:42". Objects other than models are dropped.
-     *
-     * @return array{data: array, tags: list<string>}
-     */
-    public static function closureFields(array $variables): array
-    {
-        $data = $tags = [];
-        foreach ($variables as $name => $variable) {
-            $properties = (array) $variable;
-            $isModel = self::classOf($properties) === ModelIdentifier::class;
-            if ($isModel) {
-                // A collection of models has a list of keys.
-                foreach ((array) $properties['id'] as $key) {
-                    $tags[] = self::modelClass($properties['class']) . ":$key";
-                }
-            }
-
-            $value = $isModel ? $properties['id'] : $variable;
-            if (!is_object($value)) {
-                $data[$name] = is_array($value) ? array_filter($value, is_scalar(...)) : $value;
-            }
-        }
-
-        return ['data' => $data, 'tags' => $tags];
-    }
-
-    /**
      * Unserializes without creating the application's objects. The @ silences PHP's warnings about a class that only
      * implements Serializable, and about an enum that is gone.
      */
     private static function parse(string $command): mixed
     {
         return @unserialize($command, ['allowed_classes' => false]);
-    }
-
-    /** Returns the original class of an incomplete object that was cast to an array, or null for any other array. */
-    private static function classOf(array $properties): mixed
-    {
-        return $properties['__PHP_Incomplete_Class_Name'] ?? null;
-    }
-
-    /**
-     * @param mixed $node a parsed job, a parsed batch, or a nested array of both
-     * @return list<string> every job in $node, serialized again
-     */
-    private static function flatten(mixed $node): array
-    {
-        if (is_array($node)) {
-            return array_merge(...array_map(self::flatten(...), array_values($node)));
-        }
-        $properties = (array) $node;
-        if (self::classOf($properties) === ChainedBatch::class) {
-            // A batch's `jobs` is an incomplete Collection, whose only array property holds the items.
-            return self::flatten(array_filter((array) $properties['jobs'], is_array(...)));
-        }
-
-        return [serialize($node)];
     }
 
     private static function restore(mixed $value, int $depth): mixed

@@ -132,10 +132,7 @@ final class StepRunner
     public function child(string $step, mixed $job): array
     {
         if (is_object($job)) {
-            return JobOptions::inheriting(
-                ['tags' => $this->job->native()->tags],
-                fn() => $this->driver->childItem($job, $this->job->getQueue(), Job::isEncrypted($this->job->payload())),
-            );
+            return $this->driver->childItem($job, $this->job->getQueue(), Job::isEncrypted($this->job->payload()));
         }
 
         return is_array($job) && isset($job['queue'])

@@ -231,6 +231,14 @@ final class WorkCommand extends Base
         return $this->option('once') && parent::downForMaintenance(...$arguments);
     }
 
+    /** Skips a cancelled job that only releases its lock, which would be printed as DONE. */
+    protected function writeOutput(JobContract $job, $status, ...$arguments)
+    {
+        if (!($job instanceof DeadJob && $job->isCancelled())) {
+            parent::writeOutput($job, $status, ...$arguments);
+        }
+    }
+
     /** Prints a job's status line through StatusLineOutput, which is faster than Laravel's output. */
     protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
     {
@@ -255,7 +263,7 @@ final class WorkCommand extends Base
         }
     }
 
-    /** Skips a DeadJob: jobqueue itself has failed or cancelled that job, and has already recorded it. */
+    /** Skips a DeadJob: jobqueue itself has failed that job, and has already recorded it. */
     protected function logFailedJob(JobFailed $event, ...$arguments)
     {
         if (!($event->job instanceof DeadJob)) {

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from test_retry_commands import jobqueue
 
 SHOWN, HIDDEN = False, True  # the envelope
 USE = r"use Fixtures\Arguments\{Encrypted, Plain};"
@@ -62,7 +63,7 @@ def test_arguments_survive_a_row_in_failed_jobs(app):
     app.php(f"{USE} dispatch(new Plain('fail'));")
     app.work()
     assert len(app.failed_jobs()) == 1
-    app.php("Queue::native()->forget(queue: Queue::getQueue());")
+    jobqueue(app, "delete", f"--queue={app.queue}", "--force")
     app.artisan("queue:retry", "all")
     app.work()
     assert app.notes() == [[{"value": "fail"}, SHOWN]] * 2

@@ -15,7 +15,7 @@ TIMED = r"""class Timed extends Fixtures\TestJob {
 STORE = "Queue::connection()->native()"
 # The dashboard's buttons make the same calls.
 RETRY_IN_STORE = f"{STORE}->retry(queue: Queue::getQueue());"
-DELETE_IN_STORE = f"{STORE}->forget(queue: Queue::getQueue());"
+DELETE_IN_STORE = f"{STORE}->delete(queue: Queue::getQueue());"
 
 
 def use_view(app):
@@ -204,7 +204,7 @@ def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
     pool.php(f"{STORE}->retry(queue: Queue::getQueue(), reason: 'cancelled');")
     pool.artisan("queue:retry", "all")
     pool.work()
-    assert pool.notes() == ["a failed: RuntimeException", "a 1"]
+    assert pool.notes() == ["a 1"]
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
@@ -220,11 +220,11 @@ def test_no_bulk_retry_runs_a_cancelled_job(make_app, worker, driver):
             {STORE}->cancel({STORE}->jobs(Queue::getQueue(), JobQueue\\State::Ready)[0]->id);"""
         )
         fail_jobs(app)
-        assert app.notes().count("running failed: DomainException") == 1
+        assert "running failed: DomainException" not in app.notes()
         [row] = listed(app)
         app.artisan("queue:retry", f"--queue={row['queue']}")
         app.artisan("queue:retry", "all")
-        assert "was cancelled" in app.start("queue:retry-batch", batch).output(1)
+        app.artisan("queue:retry-batch", batch)
         assert (succeed(app), len(dead_jobs(app))) == (["a 1"], 2)
 
 
@@ -240,7 +240,7 @@ def test_flush_deletes_cancelled_jobs(view):
     assert dead_jobs(view) == []
 
 
-def test_a_cancelled_job_that_throws_fails_once(view):
+def test_a_cancelled_job_that_throws_does_not_fail(view):
     job_id = view.php(
         """echo Queue::push(job('a', function ($job) {
             while (! $job->job->native()->isCancelled()) {
@@ -253,7 +253,7 @@ def test_a_cancelled_job_that_throws_fails_once(view):
     view.wait_for("a 1")
     view.php(f"{STORE}->cancel('{job_id}');")
     worker.output()
-    assert (view.notes(), dead_jobs(view)) == (["a 1", "a failed: DomainException"], [job_id])
+    assert (view.notes(), dead_jobs(view)) == (["a 1"], [job_id])
 
 
 def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(view):

@@ -23,7 +23,7 @@ def test_failed_job_stays_listed(make_app, failer):
         assert len(app.php(list_ids).split()) == 2
         assert_refused(app, "queue:flush")
         assert_refused(app, "queue:prune-failed", "--hours=-1")
-        assert_refused(app, "jobqueue", "forget", "--state=any", "--search=no", "--force")
+        assert_refused(app, "jobqueue", "delete", "--state=any", "--search=no", "--force")
         assert app.php(list_ids) == failed_id
         assert app.php(f"echo count({STORE}->jobs(Queue::getQueue(), 'dead'));") == "1"
 

@@ -5,6 +5,7 @@ import json
 import pytest
 from application import DRIVER, POOL
 from test_retry_commands import FLAKY, STORE, succeed
+from test_retry_commands import jobqueue
 
 
 @pytest.fixture
@@ -65,7 +66,7 @@ def test_queue_retry_skips_a_job_that_has_succeeded_since_it_read_the_row(app):
 
 
 def test_a_row_is_retried_without_its_dead_job(app):
-    app.php(f"{STORE}->forget('{app.job_id}');")
+    jobqueue(app, "delete", app.job_id)
     app.artisan("queue:retry", "all")
     assert succeed(app) == ["a 1"]
 

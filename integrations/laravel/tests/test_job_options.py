@@ -232,7 +232,7 @@ def test_an_attempt_that_threw_counts_as_a_failure(make_app, worker):
         assert app.notes() == ["a 1", "a 2", [1, 1, "DomainException", "boom"]]
 
 
-def test_a_job_that_is_cancelled_around_a_retry_fails_once(pool):
+def test_a_job_that_is_cancelled_around_a_retry_does_not_fail(pool):
     pool.php(
         """
         dispatch(job('waiting', fn () => throw new DomainException));
@@ -246,9 +246,4 @@ def test_a_job_that_is_cancelled_around_a_retry_fails_once(pool):
         $store->cancel($store->jobs(Queue::getQueue(), JobQueue\\State::Delayed)[0]->id);"""
     )
     pool.work()
-    assert sorted(pool.notes()) == [
-        "running 1",
-        "running failed: RuntimeException",
-        "waiting 1",
-        "waiting failed: RuntimeException",
-    ]
+    assert sorted(pool.notes()) == ["running 1", "waiting 1"]

@@ -355,20 +355,20 @@ def test_end_of_drain_returns_the_job_without_unwinding(pool):
     assert pool.notes() == ["a 1", "a 1", "end"]
 
 
-def test_cancelled_job_fails_in_laravel(pool):
+def test_a_hard_cancellation_is_no_failure_in_laravel(pool):
     job_id = pool.php("echo Queue::push(job('a', fn () => wait_for_gate(), tries: 3));")
     worker = pool.start_worker("--stop-when-empty")
     pool.wait_for("a 1")
     pool.php(f"Queue::native()->cancel('{job_id}', hard: true);")
     assert worker.status() == 0
-    assert pool.notes() == ["a 1", "a failed: RuntimeException"]
+    assert pool.notes() == ["a 1"]
     assert (len(pool.failed_jobs()), dead_jobs(pool)) == (0, 1)
 
 
 def test_a_cancellation_is_not_reported_as_an_error(pool):
     pool.php("Queue::native()->cancel(Queue::push(job('a')));")
     pool.work()
-    assert pool.notes() == ["a failed: RuntimeException"]
+    assert pool.notes() == []
     assert "removed from its queue" not in pool.log()
 
 

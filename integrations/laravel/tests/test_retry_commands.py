@@ -48,8 +48,8 @@ def succeed(app):
 
 
 @pytest.mark.smoke
-def test_the_cancelled_jobs_of_a_batch_are_skipped_and_others_are_retried(app):
-    app.php("Bus::batch([job('a'), job('b')])->dispatch(); dispatch(job('other'));")
+def test_the_cancelled_jobs_of_a_cancelled_batch_are_skipped_and_others_are_retried(app):
+    app.php("Bus::batch([job('a'), job('b')])->dispatch()->cancel(); dispatch(job('other'));")
     jobqueue(app, "cancel", f"--queue={app.queue}")
     app.work()
     output = jobqueue(app, "retry", f"--queue={app.queue}", "--reason=cancelled", status=1)
@@ -127,9 +127,10 @@ def test_a_retried_job_with_max_exceptions_and_a_unique_lock_continues_its_chain
 
 
 @with_each_failer
-def test_force_retries_the_cancelled_jobs_of_a_batch(app):
-    batch = app.php("echo Bus::batch([job('a')])->dispatch()->id;")
+def test_only_force_retries_a_member_that_was_cancelled_after_its_failure(app):
+    batch = fail_batch(app, "->allowFailures()")
+    app.artisan("queue:retry-batch", batch)
     jobqueue(app, "cancel", f"--queue={app.queue}")
-    app.work()
+    assert "was cancelled" in app.start("queue:retry-batch", batch).output(1)
     app.artisan("queue:retry-batch", batch, "--force")
     assert succeed(app) == ["a 1"]

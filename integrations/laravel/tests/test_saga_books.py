@@ -20,11 +20,11 @@ def dsn(store, tmp_path):
 
 class LaravelShop(Shop):
     handler = php_handler(child=r"new Fixtures\CheckOrder($order)")
-    reports_cancel_of_dead_job = False
+    reports_cancel_with_undos = reports_cancel_without_undos = reports_cancel_of_dead_job = False
 
     def __init__(self, app):
         self.app = app
-        self.is_pool = self.reports_cancel_without_undos = app.worker == POOL
+        self.is_pool = app.worker == POOL
         app.query("PRAGMA journal_mode = WAL")
         app.on_boot(f"require_once '{PHP_SAGA}';")
 

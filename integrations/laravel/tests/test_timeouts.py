@@ -67,13 +67,16 @@ def test_fail_on_timeout_counts_once_in_a_batch(app):
 
 
 def test_late_failures_run_in_the_context_of_their_job(pool):
-    """The job that times out in a blocking call, and the cancelled one, are failed by another process."""
+    """The job that times out in a blocking call, and the cancelled one, are ended by another process."""
     pool.on_boot(
         r"""
         config(['database.connections.sqlite.prefix' => '']);
         Fixtures\Tenancy::boot();
         class Aware extends Fixtures\TestJob {
             function failed(?Throwable $e): void { record([class_basename($e), Fixtures\Tenancy::$tenant, Context::get('order')]); }
+        }
+        class Locked extends Aware implements Illuminate\Contracts\Queue\ShouldBeUnique {
+            function uniqueVia() { record(['Lock', Fixtures\Tenancy::$tenant, Context::get('order')]); return Cache::store(); }
         }
         Queue::stopping(fn () => record(Fixtures\Tenancy::$tenant ?? 'central'));
         """
@@ -83,13 +86,13 @@ def test_late_failures_run_in_the_context_of_their_job(pool):
         r"""
         $push = function ($tenant, $job) { Fixtures\Tenancy::switchTo($tenant); Context::add('order', "of $tenant"); return Queue::push($job); };
         $push('a', job('stuck', fn () => exec('sleep 60'), 'Aware', timeout: 2, tries: 3, failOnTimeout: true));
-        Queue::native()->cancel($push('b', job('cancelled', class: 'Aware')));
+        Queue::native()->cancel($push('b', job('cancelled', class: 'Locked')));
         $push('c', job('other'));
         """
     )
     pool.work("--processes=2")
     assert sorted(note for note in pool.notes() if isinstance(note, list)) == [
-        ["RuntimeException", "b", "of b"],
+        ["Lock", "b", "of b"],
         ["TimeoutExceededException", "a", "of a"],
     ]
     assert {note for note in pool.notes() if isinstance(note, str)} == {

@@ -11,6 +11,7 @@ WAIT = "$job->waitFor('go')"
 SIGNAL = f"Queue::signal({ID}, 'go');"
 CANCEL = f"{STORE}->cancel({ID});"
 UNDONE = "+a +b -b -a JobUndone"
+CANCELLED = "+a +b -b -a"
 
 
 @pytest.fixture(params=[DRIVER, POOL])
@@ -93,7 +94,7 @@ def test_cancelled_job_is_undone_and_gets_no_row(app, body):
     if CANCEL not in body:
         app.php(CANCEL)
         app.work()
-    assert (story(app), reason(app), app.failed_jobs()) == (UNDONE, "cancelled", [])
+    assert (story(app), reason(app), app.failed_jobs()) == (CANCELLED, "cancelled", [])
 
 
 def test_hard_cancellation_undoes_the_running_step(make_app):
@@ -103,7 +104,7 @@ def test_hard_cancellation_undoes_the_running_step(make_app):
         app.wait_for("+c")
         app.php(f"{STORE}->cancel({ID}, hard: true);")
         worker.output()
-        assert (story(app), app.failed_jobs()) == ("+a +b +c -c -b -a JobUndone", [])
+        assert (story(app), app.failed_jobs()) == ("+a +b +c -c -b -a", [])
 
 
 @pytest.mark.parametrize("fault", ["crash", "wait_for_gate"])
@@ -195,7 +196,7 @@ def test_middleware_cannot_catch_the_exception_of_a_job_that_gives_up(app):
 
 
 @pytest.mark.parametrize("mode", ["dontRelease()", "releaseAfter(0)"])
-@pytest.mark.parametrize("wake, expected", [(SIGNAL, "+a +b +c"), (CANCEL, UNDONE)])
+@pytest.mark.parametrize("wake, expected", [(SIGNAL, "+a +b +c"), (CANCEL, CANCELLED)])
 def test_job_waits_for_a_lock_that_is_taken(app, mode, wake, expected):
     middleware = rf"(new {MIDDLEWARE}\WithoutOverlapping('k'))->shared()->{mode}"
     lock = f"Cache::lock({middleware}->getLockKey(null))"

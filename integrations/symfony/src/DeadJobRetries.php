@@ -5,7 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\DuplicateJob;
+use JobQueue\ActionIncomplete;
 use JobQueue\Symfony\Steps\DeadJobStamp;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Command\Command;
@@ -37,7 +37,7 @@ final class DeadJobRetries
                     : 'Message {id} of the queue "{queue}" has been retried or deleted already.',
                 ['id' => $id, 'queue' => $transport->queue],
             );
-        } catch (DuplicateJob | \ValueError $e) {
+        } catch (ActionIncomplete $e) {
             $this->skip($id, $e->getMessage());
         }
     }

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Symfony\Component\Console\Exception\InvalidArgumentException;
+use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
@@ -20,7 +21,7 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  *     a jobqueue transport that has the      is copied to "failed", because that setting shows that workers are meant
  *     setting failure_transport itself       to consume "failed"
  *
- * A Transport's `location` identifies its store (a database or Redis server), and `storeKey` its connection to it.
+ * A Transport's `storeKey` identifies its connection to its store.
  *
  * @internal
  */
@@ -50,18 +51,27 @@ final class FailureRouting
             (!$this->transports->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
     }
 
-    /** @return array<string, object> by name, the failure transports that are of another kind or in another store */
-    public function transportsOutside(Transport $transport): array
+    /**
+     * Returns the failure transports of another kind that serve one of the queues and can list their messages.
+     *
+     * @param list<string> $queues
+     * @return array<string, ListableReceiverInterface> by name
+     */
+    public function listableForeignTransports(array $queues): array
     {
-        $outside = [];
+        $found = [];
         foreach ($this->failureNames as $name) {
-            $own = $this->transports->find($name);
-            if ($own?->location !== $transport->location) {
-                $outside[$name] = $own ?? $this->receivers->get($name);
+            $receiver = $this->receivers->get($name);
+            if (
+                $receiver instanceof ListableReceiverInterface &&
+                !$this->transports->find($name) &&
+                array_intersect(array_column($this->servedBy($name), 'queue'), $queues)
+            ) {
+                $found[$name] = $receiver;
             }
         }
 
-        return $outside;
+        return $found;
     }
 
     /**

@@ -119,14 +119,11 @@ final class OutcomeListener implements EventSubscriberInterface
             $stamp->deadJobError = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
-        } else {
-            $this->makeCopyErasable($event, $stamp);
+        } elseif (self::hasStateThatCopyLacks($stamp)) {
             // The copy normally replaces the job. But it cannot hold saved steps or the link to a parent job, so a job
             // that has those stays too, and the copy refers to it.
-            if (self::hasStateThatCopyLacks($stamp)) {
-                $stamp->deadJobError = $event->getThrowable();
-                $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
-            }
+            $stamp->deadJobError = $event->getThrowable();
+            $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
         }
     }
 
@@ -159,27 +156,6 @@ final class OutcomeListener implements EventSubscriberInterface
             // Another worker has the job now. The transport logs that when it rejects the message.
         } catch (QueueException $e) {
             $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', [
-                'id' => $stamp->id,
-                'error' => $e->getMessage(),
-            ]);
-        }
-    }
-
-    /**
-     * Lets `jobqueue forget`, which erases a person's data, find the copy in the failure transport. An error is only
-     * logged, because the copy must be sent even if the store is down.
-     */
-    private function makeCopyErasable(WorkerMessageFailedEvent $event, JobStamp $stamp): void
-    {
-        // A child job, which has a flowId, inherits tags such as "user:42" from its parent. Its envelope lacks them.
-        if ($stamp->job?->flowId !== null) {
-            $event->addStamps(new JobOptions(tags: $stamp->job->tags));
-        }
-        try {
-            // If the copy goes outside the store, this records that an erasure has to look there too.
-            (new FailedMessageEraser($this->transports, $stamp->transport))->noteFailure();
-        } catch (QueueException $e) {
-            $this->logger->error('Cannot record that message {id} goes to the failure transport: {error}', [
                 'id' => $stamp->id,
                 'error' => $e->getMessage(),
             ]);

@@ -5,9 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\DuplicateJob;
+use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
-use JobQueue\NotFound;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
@@ -78,34 +77,45 @@ final class StoredJobs
 
     /**
      * Requeues a dead job. Returns false if another client has requeued or deleted it.
-     * @throws DuplicateJob|\ValueError the store refuses the retry
+     * @throws ActionIncomplete the store refuses the retry
      */
     public function requeue(string $id): bool
     {
+        $retry = fn() => $this->store->retry($id, state: State::Dead);
         try {
-            return Transport::translateErrors(fn() => $this->store->retry($id, state: State::Dead) > 0);
+            return Transport::translateErrors(static fn() => self::unlessGone($retry));
         } catch (TransportException $e) {
             $cause = $e->getPrevious();
-            if ($cause instanceof NotFound) {
-                return false;
-            }
 
-            throw $cause instanceof DuplicateJob ? $cause : $e;
+            throw $cause instanceof ActionIncomplete ? $cause : $e;
         }
     }
 
-    /** Deletes a job that this process has not reserved. It cancels the job first, in case a worker has taken it. */
+    public function removeDead(string $id): void
+    {
+        self::unlessGone(fn() => $this->store->delete($id, state: State::Dead));
+    }
+
+    /** Deletes a job that this process has not reserved, or cancels it if a worker has taken it. */
     public function removeWaiting(string $id): void
     {
-        try {
-            // This dry run throws if the job has pending undos: functions that reverse its finished steps, such as a
-            // refund. Cancelling would run them instead of removing the job.
-            $this->store->forget($id, state: 'waiting', dryRun: true);
-        } catch (NotFound) {
-            // The job is no longer waiting, but it may be running.
+        $wasDeleted = self::unlessGone(fn() => $this->store->delete($id, state: 'waiting'));
+        if (!$wasDeleted && self::unlessGone(fn() => $this->store->cancel($id))) {
+            $this->removeDead($id);
         }
-        if ($this->store->cancel($id)) {
-            $this->store->forget($id);
+    }
+
+    /**
+     * Runs an action on one job. Returns false if another client has deleted the job or changed its state.
+     *
+     * @param \Closure(): int $action
+     */
+    private static function unlessGone(\Closure $action): bool
+    {
+        try {
+            return $action() > 0;
+        } catch (ActionIncomplete $e) {
+            return array_intersect($e->reasons, ['not_found', 'wrong_state']) ? false : throw $e;
         }
     }
 }

@@ -263,7 +263,7 @@ final class Transport implements
             } elseif ($failure !== null) {
                 return; // A failed message that is not reserved stays where it is.
             } elseif ($stamp->dead) {
-                $this->store->forget($stamp->id);
+                $this->jobs->removeDead($stamp->id);
             } else {
                 $this->jobs->removeWaiting($stamp->id);
             }

@@ -33,8 +33,8 @@ final class TransportFactory implements TransportFactoryInterface
 {
     private const SCHEME = 'jobqueue:';
 
-    /** @internal Messenger's own transports do not limit the size of a message, so this is the library's maximum. */
-    public const MAX_PAYLOAD_BYTES = 64 << 20;
+    /** Messenger's own transports do not limit the size of a message, so this is the library's maximum. */
+    private const MAX_PAYLOAD_BYTES = 64 << 20;
 
     /** The longest time for which the library can reserve a job. */
     private const MAX_REDELIVER_SECONDS = 86400;

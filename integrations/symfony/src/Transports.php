@@ -10,6 +10,7 @@ use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\CloseableTransportInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
+use Symfony\Component\Messenger\Transport\Serialization\PhpSerializer;
 use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
@@ -47,6 +48,7 @@ final class Transports
      */
     public function __construct(
         private readonly ServiceProviderInterface $receivers,
+        private readonly ?PhpSerializer $phpSerializer = null,
         private readonly array $failureNames = [],
         ?ServiceProviderInterface $failureTransports = null,
         array $withOwnFailureTransport = [],
@@ -64,12 +66,8 @@ final class Transports
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->jobqueueTransports[$name] = $transport;
-        // Makes `jobqueue forget` also delete the matching copies in failure transports outside this store.
-        QueueInternals::setEraser(
-            $transport->store,
-            FailedMessageEraser::FRAMEWORK,
-            (new FailedMessageEraser($this, $transport))->erase(...),
-        );
+        $listener = new DeletionListener($this->failures, $this->phpSerializer);
+        QueueInternals::setDeletionListener($transport->store, $listener(...));
 
         if (!in_array($name, $this->failureNames, true)) {
             return $transport;

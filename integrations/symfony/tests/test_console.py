@@ -95,3 +95,8 @@ def test_a_paused_host_handles_no_message(make_app, worker):
         assert app.notes() == [1]
         app.console("jobqueue", "resume", f"--worker={socket.gethostname()}").output()
         wait_until(lambda: app.notes() == [1, 2])
+
+
+def test_an_option_does_not_make_another_store(pool):
+    pool.env["TEST_PLAIN_DSN"] = pool.env["TEST_DSN"] + "plain&max_crashes=9"
+    assert "several stores" not in pool.console("jobqueue", "migrate").output()

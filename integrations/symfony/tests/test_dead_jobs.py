@@ -45,7 +45,7 @@ def test_the_failure_transport_lists_the_dead_job(app):
     assert app.run(f"return {STORE}->queues()") == ["async"]
     output = app.console("messenger:failed:show", id).output()
     assert "1 message pending" in output and "Error boom" in output and "Transport async" in output
-    app.run(f"{STORE}->forget('{id}')")
+    app.run(f"{STORE}->delete('{id}')")
     assert app.failed_ids() == []
 
 
