@@ -55,6 +55,36 @@ static void test_coordination_move_skips_a_locked_job(void **state)
     expect_journal("g:1", "", "");
 }
 
+static MYSQL *key_taker;
+
+static void commit_when_awaited(int index)
+{
+    (void)index;
+    wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
+                         "WHERE info LIKE 'UPDATE %' AND db = DATABASE()") > 0);
+    run_sql(key_taker, "COMMIT");
+}
+
+static void test_retry_skips_a_job_whose_key_is_taken_after_the_check(void **state)
+{
+    jobq_push item = job_item("dead", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    assert_int_equal(push_item(&item), 0);
+    assert_int_equal(cancel_job("dead", 0), 0);
+    push_job("other", "q");
+    key_taker = connect_client(database);
+    run_sql(key_taker, "START TRANSACTION");
+    run_sql(key_taker,
+            "UPDATE jobqueue_job SET unique_key = 'key', key_state = 1 WHERE id = 'other'");
+    start_child(commit_when_awaited, 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "dead", /* dry_run */ false),
+                     JOBQ_EEXISTS);
+    join_children();
+    mysql_close(key_taker);
+}
+
 /* Returns a process that is stopped in the middle of a commit that deletes journal entries or
  * keys. */
 static pid_t freeze_in_commit(jobq_kv_commit commit)
@@ -468,6 +498,7 @@ int main(void)
         cmocka_unit_test(test_coordination_cost_is_independent_of_backlog),
         cmocka_unit_test(test_coordination_cost_of_moves_is_independent_of_backlog),
         cmocka_unit_test(test_coordination_move_skips_a_locked_job),
+        cmocka_unit_test(test_retry_skips_a_job_whose_key_is_taken_after_the_check),
         cmocka_unit_test(test_jobs_with_their_own_data_share_statements),
         cmocka_unit_test(test_empty_queues_cost_no_statement_each),
         cmocka_unit_test(test_coordination_start_and_completion_take_one_statement),

@@ -171,6 +171,28 @@ static void test_update_deletes_an_owner_together_with_its_successor(void **stat
     }
 }
 
+static void test_update_retries_the_first_of_the_jobs_that_share_a_key(void **state)
+{
+    const jobq_slice ids[] = {TEXT("first"), TEXT("second"), TEXT("elsewhere")};
+    int results[3];
+    jobq_update_params retry = {
+        .action = JOBQ_UPDATE_RETRY, .ids = ids, .count = 3, .results = results};
+
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        jobq_push item = job_item(ids[i].p, i < 2 ? "q" : "r");
+
+        item.unique = TEXT("key");
+        assert_int_equal(push_item(&item), 0);
+        assert_int_equal(cancel_job(ids[i].p, HOUR_MS), 0);
+    }
+    assert_ok(jobq__store_update_jobs(store, &retry));
+    assert_int_equal(results[0], 0);
+    assert_int_equal(results[1], JOBQ_EEXISTS);
+    assert_int_equal(results[2], 0);
+    assert_int_equal(find_job("second")->state, JOB_DEAD);
+}
+
 static void test_update_can_be_limited_to_plain_jobs(void **state)
 {
     jobq_update_params params = deletion;
@@ -537,6 +559,7 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_reports_deletions_in_the_journal),
     cmocka_unit_test(test_update_passes_the_key_of_a_deleted_owner),
     cmocka_unit_test(test_update_deletes_an_owner_together_with_its_successor),
+    cmocka_unit_test(test_update_retries_the_first_of_the_jobs_that_share_a_key),
     cmocka_unit_test(test_update_can_be_limited_to_plain_jobs),
     cmocka_unit_test(test_update_run_now_keeps_the_counters),
     cmocka_unit_test(test_update_run_now_blocks_a_job_with_a_group),

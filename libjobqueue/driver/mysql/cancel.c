@@ -114,14 +114,12 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
     return rc;
 }
 
-/* Returns how many waiting jobs from `first` on can share one UPDATE. They must have the same
- * retention period, and their histories must fit the bounds above. */
-static size_t count_similar_jobs(const locked_jobs *locked, size_t first)
+/* Returns how many waiting jobs from `first` on can share one UPDATE. */
+static size_t count_jobs_for_update(const locked_jobs *locked, size_t first)
 {
     size_t end = first, bytes = 0;
 
-    while (end < locked->waiting_count && end - first < MAX_HISTORIES &&
-           bytes < MAX_HISTORY_BYTES && locked->retentions_ms[end] == locked->retentions_ms[first])
+    while (end < locked->waiting_count && end - first < MAX_HISTORIES && bytes < MAX_HISTORY_BYTES)
         bytes += locked->histories[end++].n;
     return end - first;
 }
@@ -132,23 +130,23 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
     int rc = 0;
 
     for (size_t first = 0; first < locked->waiting_count && rc == 0;) {
-        const size_t count = count_similar_jobs(locked, first);
+        const size_t count = count_jobs_for_update(locked, first);
         const mysql_arg seqs = int_list_arg(locked->seqs + first, count);
         const mysql_arg histories = bytes_list_arg(locked->histories + first, count);
-        const int64_t retention_ms = locked->retentions_ms[first];
+        const mysql_arg retentions = int_list_arg(locked->retentions_ms + first, count);
         /* The statement repeats a section for each job, to select its history. The count is rounded
          * up, so that few variants have to be prepared. */
-        const mysql_call update = {
-            .sql = SQL_WAITING_JOBS_CANCEL,
-            .args = ARGS(seqs, int_arg(reason), int_arg(retention_ms), histories),
-            .repeat = jobq__mysql_padded_length(count)};
+        const mysql_call update = {.sql = SQL_WAITING_JOBS_CANCEL,
+                                   .args = ARGS(seqs, int_arg(reason), retentions, histories),
+                                   .repeat = jobq__mysql_padded_length(count)};
 
         rc = jobq__mysql_run_call(store, &update);
-        if (rc == 0 && retention_ms > 0) /* this statement uses only `seqs` */
-            rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, update.args);
         first += count;
     }
-    return rc;
+    if (rc < 0)
+        return rc;
+    return jobq__mysql_run(store, SQL_EXPIRY_ADD,
+                           ARGS(int_list_arg(locked->seqs, locked->waiting_count)));
 }
 
 /* Deletes the waiting jobs or makes them dead. Then passes their unique keys to their successors,

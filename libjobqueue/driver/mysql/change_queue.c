@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Moves waiting or dead jobs to another queue in one transaction (jobq_queue_change). It locks the
- * jobs, asks the server which of them can move, updates those one by one, and counts them against
+ * jobs, asks the server which of them can move, updates those together, and counts them against
  * the target's capacity. Each job's result starts as JOBQ_ENOTFOUND, and becomes 0 if it is moved.
  *
  * The concurrency and rate limits of both queues must learn of the move, so it is also reported in
@@ -22,12 +22,17 @@ enum {
     FIRST_JOURNAL_COLUMN /* the remaining columns are for its journal entry */
 };
 
-/* Moves the job in `row`, which is change->ids[i], and sets its result. Each job needs its own
- * UPDATE, which fails if the job's unique key is taken in the target. */
-static int move_job(mysql_store *store, const jobq_queue_change *change, const jobq__sql_rows *row,
-                    size_t i)
+typedef struct {
+    jobq_slice ids[MYSQL_MAX_BATCH];
+    int64_t seqs[MYSQL_MAX_BATCH], due_times[MYSQL_MAX_BATCH];
+    size_t count;
+    bool has_attachments; /* any of them */
+} movable_jobs;
+
+/* Sets the result of the job in `row`, which is change->ids[i]. */
+static int add_if_movable(mysql_store *store, const jobq_queue_change *change,
+                          const jobq__sql_rows *row, size_t i, movable_jobs *jobs)
 {
-    const mysql_arg seq = int_arg(row->integer(row, SEQ)), target = bytes_arg(change->target);
     const bool has_attachments = row->integer(row, HAS_ATTACHMENTS);
     mysql_journal_job job;
     int rc;
@@ -43,48 +48,46 @@ static int move_job(mysql_store *store, const jobq_queue_change *change, const j
     rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
     if (rc < 0)
         return rc;
-    rc = jobq__mysql_run(store, SQL_JOB_QUEUE_SET,
-                         ARGS(seq, target, int_arg(change->available_at_ms[i])));
-    if (rc == JOBQ_EEXISTS) {
-        change->results[i] = JOBQ_EEXISTS;
-        jobq__error_clear();
-        return 0;
-    }
-    if (rc < 0)
-        return rc;
-
     /* The job no longer counts against the source's limits. */
     jobq__mysql_journal_end_admission(store, &job);
-    if (!has_attachments)
-        return 0;
-    return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, ARGS(seq, target));
+
+    jobs->has_attachments |= has_attachments;
+    jobs->ids[jobs->count] = change->ids[i];
+    jobs->due_times[jobs->count] = change->available_at_ms[i];
+    jobs->seqs[jobs->count++] = row->integer(row, SEQ);
+    return 0;
+}
+
+static int set_queue(mysql_store *store, jobq_slice target, const movable_jobs *jobs)
+{
+    const mysql_call update = {.sql = SQL_JOBS_QUEUE_SET,
+                               .args =
+                                   ARGS(int_list_arg(jobs->seqs, jobs->count), bytes_arg(target),
+                                        int_list_arg(jobs->due_times, jobs->count)),
+                               .repeat = jobq__mysql_padded_length(jobs->count)};
+    const int rc = jobq__mysql_run_taking_keys(store, &update);
+
+    if (rc < 0 || !jobs->has_attachments)
+        return rc;
+    return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, update.args);
 }
 
 /* If the target has a capacity, adds the moved jobs to its size estimate (capacity.c). Then writes
  * journal entries for the jobs that must now wait for one of the target's limits. */
-static int report_to_target(mysql_store *store, const jobq_queue_change *change)
+static int report_to_target(mysql_store *store, jobq_slice target, const movable_jobs *jobs)
 {
-    jobq_slice moved_ids[MYSQL_MAX_BATCH];
-    size_t moved_count = 0;
     int64_t capacity = 0;
-    int rc;
+    int rc =
+        jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(target)), &capacity, 1);
 
-    for (size_t i = 0; i < change->count; i++)
-        if (change->results[i] == 0)
-            moved_ids[moved_count++] = change->ids[i];
-    if (moved_count == 0 || change->dry_run)
-        return 0;
-
-    rc = jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(change->target)),
-                                 &capacity, 1);
     if (rc < 0)
         return rc;
     if (capacity > 0) {
-        const mysql_quota quota = {.queue = change->target, .added = (int64_t)moved_count};
+        const mysql_quota quota = {.queue = target, .added = (int64_t)jobs->count};
 
         rc = jobq__mysql_add_size_delta(store, &quota);
     }
-    return rc < 0 ? rc : jobq__mysql_journal_if_blocked(store, moved_ids, moved_count);
+    return rc < 0 ? rc : jobq__mysql_journal_if_blocked(store, jobs->ids, jobs->count);
 }
 
 static int move_jobs(mysql_store *store, void *context)
@@ -92,6 +95,7 @@ static int move_jobs(mysql_store *store, void *context)
     const jobq_queue_change *change = context;
     const mysql_arg ids = bytes_list_arg(change->ids, change->count);
     int64_t found_seqs[MYSQL_MAX_BATCH]; /* primary keys */
+    movable_jobs jobs = {0};
     mysql_arg seqs;
     jobq__sql_rows *rows;
     const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
@@ -113,14 +117,17 @@ static int move_jobs(mysql_store *store, void *context)
                             ARGS(ids, seqs, bytes_arg(change->source), bytes_arg(change->target),
                                  int_arg(change->dead)),
                             &rows);
-    while (rc == 0 && rows->next(rows)) {
+    while (rc == 0 && jobs.count < change->count && rows->next(rows)) {
         const size_t i = (size_t)rows->integer(rows, ID_INDEX);
 
         if (i >= change->count)
             return jobq__mysql_missing_result_error();
-        rc = move_job(store, change, rows, i);
+        rc = add_if_movable(store, change, rows, i, &jobs);
     }
-    return rc < 0 ? rc : report_to_target(store, change);
+    if (rc < 0 || jobs.count == 0)
+        return rc;
+    rc = set_queue(store, change->target, &jobs);
+    return rc < 0 ? rc : report_to_target(store, change->target, &jobs);
 }
 
 int jobq__mysql_change_queue(void *handle, jobq_queue_change *change)

@@ -2,7 +2,7 @@
  *
  * An operator's actions on jobs that are given by id (jobq_update_params): retry a dead job, delete
  * a job, or run a delayed job now. One query locks the jobs and says for each whether the action is
- * possible. Retries are then applied one by one, and the other actions to all jobs at once.
+ * possible. It is then applied to all of them at once.
  *
  * Each change is also written to the journal, the queue's event log (journal.c). That is how a
  * batch learns that its job was deleted, or a concurrency limit that another job wants to run.
@@ -24,19 +24,19 @@ enum {
     KEEP_UNTIL,          /* the time of its scheduled deletion in jobqueue_expiry, if any */
     HAS_ATTACHMENTS,     /* whether it has saved progress */
     FENCE,               /* how often it has been delivered to a worker */
-    KEY_TO_PASS,         /* its unique key if another job waits to take that over, or NULL */
+    KEY,                 /* the unique key that a retry takes or a deletion passes on, or NULL */
     FIRST_JOURNAL_COLUMN /* jobq__mysql_read_journal_job reads the columns from here on */
 };
 
-/* The jobs that one statement deletes or makes due. */
+/* The jobs that one statement changes. */
 typedef struct {
     int64_t seqs[MYSQL_MAX_BATCH];
-    jobq_slice queues[MYSQL_MAX_BATCH], keys_to_pass[MYSQL_MAX_BATCH];
+    jobq_slice queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
     size_t count;
     bool has_expiries; /* some job has a scheduled deletion in jobqueue_expiry */
 } job_set;
 
-/* ---- retrying a job -------------------------------------------------------------------------- */
+/* ---- changing jobs --------------------------------------------------------------------------- */
 
 /* Journals that the job was retried, and that it wants to run in its group, such as a customer.
  *
@@ -50,33 +50,6 @@ static void journal_retry(mysql_store *store, mysql_journal_job *job)
     jobq__mysql_journal_available(store, job);
 }
 
-/* Retries the dead job in `row`. Each job needs its own UPDATE, which fails if its unique key is
- * taken; *result_out then becomes JOBQ_EEXISTS. With `fresh`, the job loses its attachments (its
- * saved progress), and so starts from the beginning. */
-static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, int *result_out)
-{
-    const int64_t seq = row->integer(row, SEQ), keep_until = row->integer(row, KEEP_UNTIL);
-    mysql_journal_job job;
-    int rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
-
-    rc = rc ? rc : jobq__mysql_run(store, SQL_DEAD_JOB_RETRY, ARGS(int_arg(seq)));
-    if (rc == JOBQ_EEXISTS) {
-        *result_out = JOBQ_EEXISTS;
-        jobq__error_clear();
-        return 0;
-    }
-    if (rc < 0)
-        return rc;
-    journal_retry(store, &job);
-    if (keep_until)
-        rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(int_arg(seq), int_arg(keep_until)));
-    if (rc == 0 && fresh && row->integer(row, HAS_ATTACHMENTS))
-        rc = jobq__mysql_delete_attachments(store, seq);
-    return rc;
-}
-
-/* ---- deleting jobs or running them now ------------------------------------------------------- */
-
 static void journal_deletion(mysql_store *store, mysql_journal_job *job, int64_t state)
 {
     const uint8_t event =
@@ -86,27 +59,47 @@ static void journal_deletion(mysql_store *store, mysql_journal_job *job, int64_t
         jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = event});
 }
 
-/* Prepares the job in `row` for run_now_or_delete. */
-static int journal_and_add_to_set(mysql_store *store, const jobq__sql_rows *row, int action,
-                                  job_set *set)
+static bool has_key(const job_set *set, jobq_slice queue, jobq_slice key)
 {
+    for (size_t i = 0; key.p && i < set->count; i++)
+        if (jobq__slice_equal(set->keys[i], key) && jobq__slice_equal(set->queues[i], queue))
+            return true;
+    return false;
+}
+
+/* Prepares the job in `row`, which is params->ids[i], for change_jobs. */
+static int journal_and_add_to_set(mysql_store *store, const jobq_update_params *params,
+                                  const jobq__sql_rows *row, size_t i, job_set *set)
+{
+    const bool is_retry = params->action == JOBQ_UPDATE_RETRY;
     mysql_journal_job job;
+    jobq_slice key;
 
     if (jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job) < 0 ||
-        !row->copy(row, KEY_TO_PASS, &store->scratch, &set->keys_to_pass[set->count]))
+        !row->copy(row, KEY, &store->scratch, &key))
         return jobq__error_nomem();
-    if (action == JOBQ_UPDATE_RUN_NOW)
+    if (is_retry && has_key(set, job.queue, key)) {
+        params->results[i] = JOBQ_EEXISTS;
+        return 0;
+    }
+
+    if (is_retry)
+        journal_retry(store, &job);
+    else if (params->action == JOBQ_UPDATE_RUN_NOW)
         jobq__mysql_journal_available(store, &job);
     else
         journal_deletion(store, &job, row->integer(row, STATE));
 
     set->has_expiries |= row->integer(row, KEEP_UNTIL) != 0;
     set->queues[set->count] = job.queue;
+    set->keys[set->count] = key;
     set->seqs[set->count++] = row->integer(row, SEQ);
+    if (is_retry && params->fresh && row->integer(row, HAS_ATTACHMENTS))
+        return jobq__mysql_delete_attachments(store, row->integer(row, SEQ));
     return 0;
 }
 
-static int run_now_or_delete(mysql_store *store, int action, const job_set *set)
+static int change_jobs(mysql_store *store, int action, const job_set *set)
 {
     const mysql_arg *seqs = ARGS(int_list_arg(set->seqs, set->count));
     int rc;
@@ -114,11 +107,14 @@ static int run_now_or_delete(mysql_store *store, int action, const job_set *set)
     if (action == JOBQ_UPDATE_RUN_NOW)
         return jobq__mysql_run(store, SQL_JOBS_WAKE, seqs);
     rc = set->has_expiries ? jobq__mysql_run(store, SQL_JOB_EXPIRIES_DELETE, seqs) : 0;
+    if (rc == 0 && action == JOBQ_UPDATE_RETRY)
+        return jobq__mysql_run_taking_keys(store,
+                                           &(mysql_call){.sql = SQL_DEAD_JOBS_RETRY, .args = seqs});
     rc = rc ? rc : jobq__mysql_run(store, SQL_JOBS_DELETE, seqs);
     /* Give the unique key of each deleted job to the job that waits for it. */
     for (size_t i = 0; i < set->count && rc == 0; i++)
-        if (set->keys_to_pass[i].p)
-            rc = jobq__mysql_pass_key(store, set->queues[i], set->keys_to_pass[i],
+        if (set->keys[i].p)
+            rc = jobq__mysql_pass_key(store, set->queues[i], set->keys[i],
                                       /* next_due */ NULL);
     return rc;
 }
@@ -158,14 +154,10 @@ static int apply_action(mysql_store *store, const jobq_update_params *params, jo
         if (i >= params->count)
             return jobq__mysql_missing_result_error();
         params->results[i] = read_result(params, rows, i);
-        if (params->results[i] != 0 || params->dry_run)
-            continue;
-        if (params->action == JOBQ_UPDATE_RETRY)
-            rc = retry_job(store, rows, params->fresh, &params->results[i]);
-        else
-            rc = journal_and_add_to_set(store, rows, params->action, &set);
+        if (params->results[i] == 0 && !params->dry_run)
+            rc = journal_and_add_to_set(store, params, rows, i, &set);
     }
-    return rc < 0 || set.count == 0 ? rc : run_now_or_delete(store, params->action, &set);
+    return rc < 0 || set.count == 0 ? rc : change_jobs(store, params->action, &set);
 }
 
 static int update_jobs(mysql_store *store, const jobq_update_params *params)

@@ -128,6 +128,9 @@ typedef struct {
 /* These execute a write and set store->matched_rows and store->insert_id. */
 int jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
 int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
+/* Executes a write that takes unique keys, which the transaction has found to be free. If another
+ * one has taken a key since then, the operation starts again. */
+int jobq__mysql_run_taking_keys(mysql_store *store, const mysql_call *call);
 /* Executes an INSERT with a [repeated section] for `count` rows of `row_size` arguments. It uses as
  * many statements as max_allowed_packet requires, so it must be called in a transaction. */
 int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg *args,

@@ -227,6 +227,15 @@ int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args)
     return jobq__mysql_run_call(store, &(mysql_call){.sql = sql, .args = args});
 }
 
+int jobq__mysql_run_taking_keys(mysql_store *store, const mysql_call *call)
+{
+    const int rc = jobq__mysql_run_call(store, call);
+
+    if (rc == JOBQ_EEXISTS)
+        store->should_retry = true;
+    return rc;
+}
+
 /* ---- multi-row inserts ----------------------------------------------------------------------- */
 
 enum { MAX_ROWS_WITHOUT_BULK = 256, MAX_STATEMENT_BYTES = 4 << 20, ARG_OVERHEAD_BYTES = 16 };

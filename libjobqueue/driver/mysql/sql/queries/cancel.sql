@@ -32,10 +32,10 @@ FOR UPDATE;
 
 -- name: waiting_jobs_cancel
 -- :histories has the new history of each job in :seqs, or NULL to keep the old one. set_dead stores
--- the :reason, and keeps the job for :retention milliseconds.
--- params: seqs, reason, retention, histories
+-- the :reason, and keeps each job for its milliseconds in :retentions.
+-- params: seqs, reason, retentions, histories
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET {set_dead},
+SET {set_dead(CAST(CASE seq [ WHEN :seqs THEN :retentions] END AS SIGNED))},
     history = IFNULL({of_this_job(:histories)}, history)
 WHERE seq IN (:seqs);
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Moves waiting or dead jobs from the queue :source to the queue :target. change_queue.c locks the
--- jobs, reads which of them can move, and then updates those one by one.
+-- jobs, reads which of them can move, and then updates those.
 --
 -- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
 -- the worker that has reserved it.
@@ -52,8 +52,8 @@ ORDER BY index_in_ids;
 -- The name of the group in which jobs without a group of their own wait for a limit.
 X'01'
 
--- name: job_queue_set
--- Moves one job, and undoes what the source's rate and concurrency limits have done to it. A job in
+-- name: jobs_queue_set
+-- Moves jobs, and undoes what the source's rate and concurrency limits have done to them. A job in
 -- a group, such as the tenant "acme", is "blocked" until the limits of its queue "admit" it:
 --
 --     in the source                                        in the target
@@ -64,15 +64,15 @@ X'01'
 --
 -- A group's jobs run in the order of available_at. A job that was pushed at 10:00 and admitted at
 -- 10:05 has 10:05 there, and would fall behind one pushed at 10:01. The caller therefore passes its
--- push time as :backdate_to.
+-- push time in :due_times.
 --
 -- MySQL assigns from left to right, so each assignment sees the results of those before it.
--- params: seq, target, backdate_to
-UPDATE jobqueue_job
+-- params: seqs, target, due_times
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET queue = :target,
     available_at = CASE
         WHEN state_or_worker = {STATE_BLOCKED} OR admission & {ADMISSION_ADMITTED}
-            THEN LEAST(available_at, :backdate_to)
+            THEN LEAST(available_at, CAST({of_this_job(:due_times)} AS SIGNED))
         ELSE available_at
     END,
     group_name = NULLIF({group_without_suffix}, {default_group}),
@@ -86,10 +86,11 @@ SET queue = :target,
     END,
     -- The index finds a group's blocked jobs by this column.
     block_key = IF(state_or_worker = {STATE_BLOCKED}, {normal_block_key(group_name)}, X'')
-WHERE seq = :seq;
+WHERE seq IN (:seqs);
 
 -- name: attachments_queue_set
 -- Attachments are named values that are stored with a job, such as the results of its steps. An
 -- extra row with the empty name records the job's queue, so it must change too.
--- params: seq, target
-UPDATE jobqueue_attachment SET value = :target WHERE job = :seq AND name = X'';
+-- params: seqs, target
+UPDATE jobqueue_attachment FORCE INDEX (PRIMARY) SET value = :target
+WHERE job IN (:seqs) AND name = X'';

@@ -30,8 +30,8 @@ block_key = IF(state_or_worker = {STATE_BLOCKED},
 admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission),
 `rank` = {unadmitted_rank} -- it no longer goes ahead of other jobs of its priority
 
--- fragment: set_dead
--- Marks a job as failed for good, or as cancelled. A :retention of 0 keeps the job forever.
+-- fragment: set_dead(retention)
+-- Marks a job as failed for good, or as cancelled. A retention of 0 keeps the job forever.
 -- Otherwise the caller must also schedule its deletion with expiry_add.
 reason = IF(cancel, {REASON_CANCELLED}, :reason), -- a pending cancel request overrides :reason
 state_or_worker = {STATE_DEAD},
@@ -47,7 +47,7 @@ died_at = {now},
 -- For the index that lists those of all queues:
 due = {now},
 due_state = IF(reason = {REASON_CANCELLED}, {DUE_CANCELLED}, {STATE_DEAD}),
-keep_until = IF(:retention > 0, {now} + :retention, NULL)
+keep_until = IF({retention} > 0, {now} + {retention}, NULL)
 
 -- fragment: set_never_attempted
 -- Lets a job start over, with all its tries.

@@ -93,7 +93,7 @@ WHERE seq IN (:seqs);
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters},
     {set_delivery_ended},
-    {set_dead},
+    {set_dead(:retention)},
     result = IFNULL({of_this_job(:results)}, result)
 WHERE seq IN (:seqs);
 

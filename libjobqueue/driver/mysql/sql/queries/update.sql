@@ -39,8 +39,8 @@ SELECT FIELD(id, :ids) - 1 AS index_in_ids,
     keep_until,
     has_attachments,
     fence, -- counts deliveries, so the caller sees whether the job has run since it was selected
-    -- If the job is deleted, its unique key goes to the job that waits for it, its "successor".
-    IF(has_successor AND key_state = {KEY_OWNER}, unique_key, NULL) AS key_to_pass_on,
+    -- A retry takes the unique key. A deletion gives it to the job that waits for it, if any.
+    IF(:action = {UPDATE_RETRY} OR (has_successor AND key_state = {KEY_OWNER}), unique_key, NULL),
     {journal_columns} -- for reporting the change to the job's limits and its batch
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs)
@@ -59,12 +59,12 @@ STRAIGHT_JOIN jobqueue_capacity c ON c.queue = j.queue AND c.capacity > 0
 WHERE j.seq IN (:seqs) AND j.reason = {REASON_CANCELLED}
 GROUP BY j.queue;
 
--- name: dead_job_retry
--- Requeues a dead job as if it had just been pushed. It becomes ready or, if it has a group,
+-- name: dead_jobs_retry
+-- Requeues each dead job as if it had just been pushed. It becomes ready or, if it has a group,
 -- blocked until the group's limits let it run. The job takes its unique key again, so the statement
 -- fails with a duplicate key if another job has taken that.
--- params: seq
-UPDATE jobqueue_job
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
     {set_never_attempted},
     available_at = {now},
@@ -74,15 +74,10 @@ SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
     reason = 0,
     died_at = 0,
     keep_until = NULL
-WHERE seq = :seq;
-
--- name: expiry_delete
--- Removes a dead job from jobqueue_expiry, which schedules its deletion for the time keep_until.
--- params: seq, keep_until
-DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;
+WHERE seq IN (:seqs);
 
 -- name: job_expiries_delete
--- Like expiry_delete, for several jobs.
+-- Removes dead jobs from jobqueue_expiry, which schedules their deletion for the time keep_until.
 -- params: seqs
 DELETE e FROM jobqueue_job j FORCE INDEX (PRIMARY)
 STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
