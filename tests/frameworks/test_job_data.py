@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""One table of cases for a job's arguments, retries, cause of failure, erasure and secrets.
+"""One table of cases for a job's arguments, retries, cause of failure, deletion and secrets.
 
 Each case runs in plain PHP, Python, Laravel, Symfony, Django and Celery, unless its @case names
 other environments. It sees only the commands, the dashboard's API and dumps of the store.
@@ -9,6 +9,7 @@ A *scenario* places orders and runs workers. The cases that only read its outcom
 `given`, which runs it once. A case that changes something uses its own `shop`.
 """
 import functools
+import json
 import re
 from contextlib import ExitStack
 
@@ -126,9 +127,9 @@ def waiting_invoices(shop):
     order_for_everyone(shop, "invoice")
 
 
-def jobs_in_every_state(shop, omitted=()):
+def jobs_in_every_state(shop):
     kinds = "invoice receipt reminder charge sync import shipment chain mailing callback".split()
-    order_for_everyone(shop, *(kind for kind in kinds if kind not in omitted))
+    order_for_everyone(shop, *kinds)
     # Each shipment has two parcels that a worker takes.
     shop.work_until(
         lambda: sum(line.startswith("deliver") for line in shop.ledger()) >= 2 * len(EMAILS)
@@ -409,18 +410,27 @@ def test_the_runbooks_search_finds_the_cause(given, fault, word):
     assert given(faulty_report, fault, 1).select(f"--search={word}") == {("report", ADA)}
 
 
-# 4. Erasure is exact and complete (rule F8, rule F9, rule F10).
+# 4. A deletion removes exactly the listed jobs, with their data (rules F4, F7, F8, F9).
 
 
 @cases(
     "parcel",
-    rows(ALL, "child")
-    + rows(APPLICATIONS_WITH["chain"], "member")
-    + rows(APPLICATIONS_WITH["callback"], "callback"),
+    rows(except_in("celery"), "child")
+    + rows(CHAINS_ARE_FLOWS, "member")
+    + rows(CHAINS_ARE_FLOWS, "callback"),
 )
-def test_tags_follow_a_derived_job(given, parcel):
+def test_tags_follow_a_child_job_or_a_member_of_a_flow(given, parcel):
     jobs = given(jobs_in_every_state).jobs("--queue=idle", "--tag=customer:42")
     assert {"parcel": f"private42x{parcel}"} in [job["arguments"] for job in jobs]
+
+
+@cases(
+    "parcel",
+    rows(["laravel", "celery"], "member") + rows(["celery"], "child") + rows(["celery"], "callback"),
+)
+def test_tags_do_not_follow_a_job_that_the_framework_pushes(given, parcel):
+    shop, selector = given(jobs_in_every_state), f"--arg=parcel=private42x{parcel}"
+    assert shop.jobs(selector) and not shop.jobs(selector, "--tag=customer:42")
 
 
 @case()
@@ -477,42 +487,40 @@ def jobs_of_others(shop):
     return {job["id"]: job["state"] for job in shop.jobs() if re.search(pattern, str(job))}
 
 
-def erasure(shop, selector):
-    if "--tag" in selector:
-        omitted = ["invoice"]  # it has no tag
-    else:  # the erasure would name the flow, and fail
-        omitted = ["chain"] if shop.environment.application in CHAINS_ARE_FLOWS else []
-    jobs_in_every_state(shop, omitted)
-    shop.before = dict(dump=shop.dump(), ledger=shop.ledger(), others=jobs_of_others(shop))
-    shop.erase(selector)
-    shop.dump_after_erasure = shop.dump()
-    shop.work()  # it would run any callback or hook
+def job_ids(shop, *filters):
+    return {job["id"] for job in shop.jobs("--state=any", *filters)}
 
 
-@cases(
-    "selector",
-    rows(ALL, "--tag=customer:42", stores=STORES)
-    + rows(OWN_FAILURE_RECORDS, "--tag=customer:42")
-    + rows(ALL + OWN_FAILURE_RECORDS, "--arg=customer=42")
-    + rows(ALL + OWN_FAILURE_RECORDS, "--search=ada@example.com"),
-)
-class TestErasure:
+def deletion(shop, selector):
+    jobs_in_every_state(shop)
+    shop.before = dict(dump=shop.dump(), ids=job_ids(shop), others=jobs_of_others(shop))
+    shop.listed = job_ids(shop, selector)
+    shop.report = json.loads(shop.delete(selector))
+    shop.deleted = shop.before["ids"] - job_ids(shop)
+    shop.work()
+
+
+def by_each_selector(variants):
+    return cases(
+        "selector",
+        rows(ALL, "--tag=customer:42", stores=STORES)
+        + rows(variants, "--tag=customer:42")
+        + rows(ALL + variants, "--arg=customer=42")
+        + rows(ALL + variants, "--search=ada@example.com"),
+    )
+
+
+@by_each_selector(OWN_FAILURE_RECORDS)
+class TestDeletion:
     @pytest.fixture
     def shop(self, given, selector):
-        return given(erasure, selector)
+        return given(deletion, selector)
 
-    def test_the_dump_had_the_persons_values(self, shop):
-        marks = {f"private42x{place}" for place in ("error", "retrylog", "refused", "child")}
-        assert personal_values(shop.before["dump"], ADA) >= {EMAILS[ADA], *marks}
+    def test_exactly_the_listed_jobs_are_deleted(self, shop):
+        assert shop.listed and shop.deleted == shop.listed
 
-    def test_no_value_of_the_person_remains(self, shop):
-        assert personal_values(shop.dump_after_erasure, ADA) == set()
-
-    def test_a_worker_brings_no_value_back(self, shop):
-        assert personal_values(shop.dump(), ADA) <= personal_values(shop.dump_after_erasure, ADA)
-
-    def test_no_callback_or_hook_runs(self, shop):
-        assert shop.ledger() == shop.before["ledger"]
+    def test_the_command_counts_the_listed_jobs(self, shop):
+        assert shop.report["deleted"] == len(shop.listed)
 
     def test_similar_people_keep_every_job(self, shop):
         assert jobs_of_others(shop) == shop.before["others"]
@@ -520,53 +528,57 @@ class TestErasure:
     def test_similar_people_keep_every_value(self, shop):
         for customer in 421, 142:
             expected = personal_values(shop.before["dump"], customer)
-            assert personal_values(shop.dump_after_erasure, customer) == expected
+            assert personal_values(shop.dump(), customer) == expected
 
 
-@pytest.mark.parametrize("selector", ["--arg=customer=42", "--search=ada@example.com"])
-@case(CHAINS_ARE_FLOWS)
-def test_an_erasure_fails_and_names_a_flow_whose_next_member_is_enqueued(shop, selector):
-    shop.order(("chain", ADA, EMAILS[ADA]))
+def deletion_of_single_jobs(shop, selector):
+    order_for_everyone(shop, "receipt", "reminder", "charge", "sync", "import")
     shop.work()
-    report = shop.erase(selector, status=1)
-    [member] = shop.jobs("--queue=idle")
-    assert shop.ids["chain", ADA] in report and member["id"] in report
+    shop.before = dict(dump=shop.dump(), ledger=shop.ledger())
+    shop.delete(selector)
+    shop.work()  # it would run any failure hook
 
 
-@case(CHAINS_ARE_FLOWS)
-def test_an_erasure_fails_and_names_a_flow_whose_other_members_cannot_run(shop):
-    shop.order(("chain", ADA, EMAILS[ADA]))
-    assert shop.ids["chain", ADA] in shop.erase("--arg=customer=42", status=1)
+# A message that Symfony has moved to its own table is no longer a job.
+@by_each_selector(("laravel_failure_table", "symfony_failure_queue"))
+class TestDeletionOfSingleJobs:
+    @pytest.fixture
+    def shop(self, given, selector):
+        return given(deletion_of_single_jobs, selector)
+
+    def test_the_dump_had_the_persons_values(self, shop):
+        expected = {EMAILS[ADA], "private42xerror", "private42xretrylog"}
+        assert personal_values(shop.before["dump"], ADA) >= expected
+
+    def test_no_value_of_the_person_remains(self, shop):
+        assert personal_values(shop.dump(), ADA) == set()
+
+    def test_no_failure_hook_runs(self, shop):
+        assert shop.ledger() == shop.before["ledger"]
 
 
-@cases(
-    "record",
-    rows(["laravel_failure_table"], "failed_jobs")
-    + rows(["symfony_failure_table"], "failure transport"),
-)
-def test_an_erasure_outside_the_application_fails_and_names_its_record(shop, record):
-    order_for_everyone(shop, "charge")
-    shop.work()
-    report = shop.json("forget", "--state=any", "--tag=customer:42", "--force", status=1)
-    assert record in report["skip_reason"]
+@case(except_in("celery"))
+def test_a_deletion_removes_the_jobs_steps(given):
+    shop = given(deletion, "--tag=customer:42")
+    assert b"private42xstep" in shop.before["dump"] and b"private42xstep" not in shop.dump()
 
 
-def erasure_during_a_job(shop):
+def deletion_during_a_job(shop):
     shop.order(("export", ADA, EMAILS[ADA]))
     with shop.exporting():
-        shop.refusal = shop.erase("--tag=customer:42", status=1)
-    shop.erase("--tag=customer:42")
+        shop.refusal = shop.delete("--tag=customer:42", status=1)
+    shop.delete("--tag=customer:42")
 
 
 @case()
-def test_an_erasure_fails_and_names_the_running_job(given):
-    shop = given(erasure_during_a_job)
+def test_a_deletion_fails_and_names_the_running_job(given):
+    shop = given(deletion_during_a_job)
     assert shop.ids["export", ADA] in shop.refusal
 
 
 @case()
-def test_repeating_the_erasure_completes_it(given):
-    assert personal_values(given(erasure_during_a_job).dump(), ADA) == set()
+def test_repeating_the_deletion_completes_it(given):
+    assert personal_values(given(deletion_during_a_job).dump(), ADA) == set()
 
 
 # 5. What the application hides stays hidden (rule N11, rule P2, rule P3, rule P4).

@@ -212,9 +212,9 @@ class Shop:
             (self.directory / "gate").touch()
             self.finish(worker)
 
-    def erase(self, selector, status=0):
-        """Runs the runbook's erasure with the application's own command."""
-        arguments = "forget", "--state=any", selector, "--force", "--json"
+    def delete(self, selector, status=0):
+        """Runs the runbook's deletion with the application's own command."""
+        arguments = "delete", "--state=any", selector, "--force", "--json"
         if self.environment.application == "celery":
             arguments += ("--app=shop:app",)
         process = self.start_application(self.environment.console, *arguments)
