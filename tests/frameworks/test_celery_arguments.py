@@ -32,11 +32,6 @@ def declared(customer, plan="free"):
     raise ValueError
 
 
-@app.task(name="clean_up")
-def clean_up(id):
-    seen.append(app.queue.find(clean_up.request.id))
-
-
 @app.task(name="give_up", bind=True, max_retries=1)
 def give_up(self, card):
     raise self.retry(countdown=0, headers={})
@@ -141,31 +136,23 @@ def test_a_moved_message_has_arguments_unless_they_may_be_hidden(options, expect
     assert (arguments(result), is_hidden(result)) == (expected, not expected)
 
 
-def test_an_error_callback_has_the_given_and_declared_tags(tester):
-    declared.apply_async([42], link_error=clean_up.s(), **TAGGED)
-    tester.run_pending(raise_errors=False)
-    assert [tags(job) for job in seen] == [["ada", "customer:42", "free"]]
+def test_a_task_has_the_given_and_declared_tags():
+    result = declared.apply_async([42], **TAGGED)
+    assert tags(app.queue.find(result.id)) == ["ada", "customer:42", "free"]
 
 
-def test_the_task_that_waits_for_a_chord_is_hidden_and_tagged_like_its_body():
-    body = charge.s(CARD).set(argsrepr="?", **TAGGED)
+def test_the_task_that_waits_for_a_chord_is_hidden_like_its_body():
+    body = charge.s(CARD).set(argsrepr="?")
     app.backend.fallback_chord_unlock(app.GroupResult("id", []), body)
     [job] = app.queue.jobs("celery", "delayed")
-    assert is_hidden(job) and tags(job) == ["ada"]
+    assert is_hidden(job)
 
 
-def test_tags_follow_a_canvas(tester):
-    chain(charge.si(), chord([charge.si(), charge.si()], charge.si())).apply_async(**TAGGED)
+def test_each_task_of_a_canvas_has_only_its_own_tags(tester):  # rule F9
+    members = [charge.si().set(**TAGGED), charge.si().set(**TAGGED)]
+    chain(charge.si().set(**TAGGED), charge.si(), chord(members, charge.si())).delay()
     tester.run_pending()
-    assert [tags(job) for job in seen] == [["ada"]] * 4
-    assert not tags(app.queue.find(charge.delay().id))
-
-
-def test_a_task_inherits_no_tag_of_a_kind_that_it_has(tester):  # rule F9
-    first = charge.si().set(headers={"jobqueue_tags": ["customer:42", "paid", "shop:1"]})
-    last = chain(first, declared.si(44).set(queue="idle"))()
-    tester.run_pending(raise_errors=False)
-    assert tags(app.queue.find(last.id)) == ["customer:44", "free", "shop:1"]
+    assert [tags(job) for job in seen] == [["ada"], [], ["ada"], ["ada"], []]
 
 
 @pytest.mark.parametrize(

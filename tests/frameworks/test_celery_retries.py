@@ -103,7 +103,7 @@ def test_a_retry_in_another_queue_links_to_the_old_job(app):
     id = app.invoice.apply_async([1], {"queue": "slow"}, headers={"jobqueue_tags": ["a"]}).id
     work(app)
     [job] = app.queue.jobs("slow", tag="a")
-    assert job.context["retry_of"] == job.context["$origin"].split()[0] == id
+    assert job.context["retry_of"] == id
 
 
 @pytest.mark.parametrize("kind", ["direct", "topic"])

@@ -40,13 +40,14 @@ static void call_listener(void *user_data, const jobq_info *const *jobs, size_t 
     PyGILState_Release(gil);
 }
 
-/* Queue._set_deletion_listener(listener). Call it before other threads use the Queue. */
+/* Queue._set_deletion_listener(listener or None). The lock waits for another thread's deletion. */
 PyObject *core_queue_set_deletion_listener(core_queue *self, PyObject *listener)
 {
-    if (!core_queue_check_initialized(self)) {
+    if (!core_queue_lock(self)) {
         return NULL;
     }
-    jobq_queue_set_deletion_listener(self->queue, call_listener, self);
+    jobq_queue_set_deletion_listener(self->queue, listener == Py_None ? NULL : call_listener, self);
     core_replace(&self->deletion_listener, listener);
+    core_queue_unlock(self);
     Py_RETURN_NONE;
 }

@@ -3,7 +3,7 @@
 """Collects what operators see of a Celery task's call, and can search for:
 
 - The arguments by parameter name: charge.delay(7) is listed and searched as invoice=7.
-- The tags: those of the call, of @app.task, and of the running task that publishes this one.
+- The tags: those of the call and of @app.task.
 - Whether the arguments are hidden. A caller that sets Celery's argsrepr or kwargsrepr wants to keep
   them out of logs, so jobqueue does not show them either.
 
@@ -29,8 +29,9 @@ from kombu.compression import decompress
 from .._core import register_secret
 from .._named_arguments import POSITIONS, named_arguments, positional_names
 from .._task_options import DeclaredPush
-from ._inheritance import CHORD_UNLOCK, TAGS, current_parent
+from ._retry import current_run
 
+TAGS = "jobqueue_tags"  # the name of a message header, and of an option of @app.task
 HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
 REPRS = "argsrepr", "kwargsrepr"
 _MAX_TAGS = 16
@@ -47,7 +48,7 @@ current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
 
 
 def _running_task_headers() -> Mapping[str, Any]:
-    return parent.headers if (parent := current_parent.get()) else {}
+    return run.headers if (run := current_run.get()) else {}
 
 
 class Call:
@@ -57,9 +58,6 @@ class Call:
     canvas: Mapping[str, Any] = MappingProxyType({})
     # Set in step 2: argsrepr and kwargsrepr, before the application's receivers can change them.
     reprs: tuple[Any, Any] | None = None
-    # Set in step 3: the id and hashed arguments of the running task that makes this call. If
-    # export(user=7) calls upload(file), erasing the jobs of user 7 can thus find the upload too.
-    origin: str | None = None
 
     def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         self.task, self.args, self.kwargs = task, args, kwargs
@@ -75,42 +73,26 @@ class Call:
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:
-        """Sets the headers TAGS and HIDDEN, and also `self.origin`.
+        """Sets the headers TAGS and HIDDEN.
 
         Raises ValueError if the task declares an invalid tag.
         """
         if self._were_reprs_replaced(headers):
             headers[HIDDEN] = True
 
-        tags = self.own_tags(headers) + self._chord_body_tags(headers)
-        inherited: list[str] = []
-        if parent := current_parent.get():
-            inherited, self.origin = parent.inheritance_of(headers["id"])
-            # A task that calls retry() is its own parent. It must lose none of its tags, so they
-            # count as its own, which inherit_tags() does not override.
-            is_retry = all(headers[key] == parent.headers[key] for key in ("id", "task"))
-            if is_retry:
-                tags += inherited
-        if tags or inherited:
-            headers[TAGS] = inherit_tags(tags, inherited)
+        tags = self._own_tags(headers)
+        run = current_run.get()
+        if run and run.is_retry(headers):  # retry(headers=...) replaces the task's headers
+            tags += _as_list(run.headers.get(TAGS))
+        if tags:
+            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
 
     def _were_reprs_replaced(self, headers: Mapping[str, Any]) -> bool:
         """Whether the application has changed argsrepr or kwargsrepr in before_task_publish."""
         current = headers.get("argsrepr"), headers.get("kwargsrepr")
         return self.reprs is not None and self.reprs != current
 
-    def _chord_body_tags(self, headers: Mapping[str, Any]) -> list[str]:
-        """Returns the tags of the chord's body if this is a call of celery.chord_unlock.
-
-        That task polls the chord, and has the body's signature as its second argument. It thus
-        contains the body's data, and must be found by the same tags.
-        """
-        if headers["task"] != CHORD_UNLOCK or len(self.args) < 2:
-            return []
-        body_headers = self.args[1]["options"].get("headers") or {}
-        return _as_list(body_headers.get(TAGS))
-
-    def own_tags(self, headers: Mapping[str, Any]) -> list[str]:
+    def _own_tags(self, headers: Mapping[str, Any]) -> list[str]:
         """Returns the tags that the caller has given and those that the task declares."""
         tags = _as_list(headers.get(TAGS))
         if getattr(self.task, TAGS, None):
@@ -122,16 +104,6 @@ class Call:
             )
             tags += options["tags"]
         return tags
-
-
-def inherit_tags(own: list[str], inherited: list[str]) -> list[str]:
-    """Returns the own tags, followed by the inherited ones that they do not override.
-
-    A tag overrides those with the same text before the last colon: "user:2" overrides "user:1".
-    """
-    kinds = {tag.rpartition(":")[0] for tag in own}
-    tags = own + [tag for tag in inherited if tag.rpartition(":")[0] not in kinds]
-    return list(dict.fromkeys(tags))[:_MAX_TAGS]
 
 
 def _as_list(tags: Any) -> list[str]:

@@ -39,7 +39,6 @@ from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import HIDDEN, Call
 from ._failure import is_already_reported, report_failure
-from ._inheritance import Parent
 from ._masking import BackendMasking
 from ._message import Message, read_envelope, was_retried_manually
 from ._push import job_group
@@ -119,7 +118,6 @@ class TaskHandler:
 
         run = TaskRun(job, request.request_dict)
         with (
-            Parent(request, job).as_current(),  # the tasks that this one publishes inherit its tags
             run.as_current(),  # records a call of retry()
             BackendMasking(job, self.task.backend),  # keeps secrets out of the stored error
         ):
@@ -246,6 +244,4 @@ class TaskHandler:
         """The failure hook, which a worker calls when the job has failed for good."""
         if is_already_reported(info):
             return
-        request = self._build_request(info)
-        with Parent(request, info).as_current():  # its error callbacks inherit its tags
-            report_failure(self.task, request, info, error)
+        report_failure(self.task, self._build_request(info), info, error)

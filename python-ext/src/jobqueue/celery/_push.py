@@ -17,25 +17,12 @@ from celery.exceptions import ImproperlyConfigured
 from celery.utils.time import maybe_make_aware
 
 from ..errors import DuplicateJob
-from ._call import Call, has_hidden_arguments
-from ._inheritance import (
-    CHORD_UNLOCK,
-    TAGS,
-    Inheritance,
-    add_chord_member,
-    current_parent,
-    find_chord,
-    format_origin,
-)
+from ._call import TAGS, Call, has_hidden_arguments
 from ._message import build_payload, with_queue
 from ._rate_limits import rate_limit_group
 from ._retry import TaskRun, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import job_priority
-
-FRAMEWORK = "celery"  # tells Queue.delete() that a job needs the hooks in _erasure.py
-# Celery's built-in tasks that call another task for each item of a list.
-MAPS = "celery.chunks", "celery.map", "celery.starmap"
 
 
 def push(
@@ -68,8 +55,8 @@ def push(
             return
         options["context"] = {"retry_of": run.job.id}
 
-    if context := _build_erasure_context(call, body, headers):
-        options["context"] = {**options.get("context", {}), **context}
+    if _carries_other_tasks(call, body, headers):
+        options["context"] = {**options.get("context", {}), "$no_rerun": "1"}
 
     # Revocations expire. A task that is already revoked is therefore delivered at once, so that a
     # worker discards it while the revocation still exists.
@@ -129,48 +116,9 @@ def _push_with_free_id(
     app.queue.push(name, payload, **options)
 
 
-def _build_erasure_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
-    """Returns the metadata that Queue.delete() needs to erase all tasks of one person.
-
-    Take the chain export.s(user_id=42) | mail.s(). Only `export` is pushed at first, with `mail`
-    inside its message. `mail` later gets a job of its own, whose arguments do not name the user.
-    These entries let delete() find it at both stages:
-
-    $eraser     Set on `export`, because its message contains other tasks. The C library cannot
-                decode them, so it asks _erasure.py to list them.
-    $origin     Set on `mail`. It has the id and the hashed arguments of `export`, so that
-                user_id=42 matches `mail` too.
-
-    Two more entries serve other kinds of canvas:
-
-    $container  The task, such as celery.chunks, only runs or publishes the tasks in its message.
-                It is erased if they match.
-    $chord      The id of the chord that waits for the task, and whose body gets its result.
-    """
-    context = {"$origin": call.origin} if call.origin else {}
+def _carries_other_tasks(call: Call, body: Any, headers: dict[str, Any]) -> bool:
+    """Whether a copy of the job would publish the rest of a canvas a second time."""
+    if any(call.canvas.values()) or headers["task"] == "celery.chord_unlock":
+        return True
     # Every serialized signature has this key, so a text search finds one without decoding.
-    signature_key = "subtask_type" if isinstance(body, str) else b"subtask_type"
-    is_container = headers["task"] in MAPS or headers["task"] == CHORD_UNLOCK
-    if is_container:
-        context["$container"] = "1"
-    if is_container or any(call.canvas.values()) or signature_key in body:
-        context["$no_rerun"] = FRAMEWORK
-        if chord := find_chord(headers, call.args, call.canvas):
-            context["$chord"] = chord.id
-    return context
-
-
-def note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
-    """If the task is a new member of a chord, updates what the chord's body will inherit.
-
-    If every member has user_id=42, for example, erasing that user must also find the body. The body
-    therefore inherits the tags and hashed arguments that all members share.
-    """
-    headers, parent = envelope["headers"], current_parent.get()
-    chord = find_chord(headers, call.args, call.canvas)
-    # A member's retry, its replacement and the rest of its chain all name the same chord again.
-    continues_member = chord and parent and parent.chord and parent.chord.id == chord.id
-    if chord and not continues_member:
-        # "member" is a placeholder for the job id, which add_chord_member() ignores.
-        origin = format_origin(app, "member", call.arguments(envelope), call.origin)
-        add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))
+    return ("subtask_type" if isinstance(body, str) else b"subtask_type") in body

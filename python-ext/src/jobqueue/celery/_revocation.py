@@ -19,7 +19,8 @@ from typing import Any
 from ..errors import NotFound, StoreError
 from ..queue import Queue
 
-_MARKERS = "celery.revoked"  # the job name and the queue of all markers
+MARKERS = "celery.revoked"  # the job name and the queue of all markers
+RETRY_SUFFIX = ":retry"
 _MARKER_SECONDS = 3 * 3600  # as long as Celery's workers remember a revocation
 _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
@@ -32,7 +33,7 @@ def job_ids(task_id: Any) -> tuple[str, str]:
     id = str(task_id)
     if not _USABLE_ID.fullmatch(id):
         id = hashlib.sha256(id.encode()).hexdigest()
-    return id, f"{id}:retry"
+    return id, id + RETRY_SUFFIX
 
 
 def _marker_id(task_id: Any, kind: str = "revoked") -> str:
@@ -68,14 +69,14 @@ def end_revocation(queue: Queue, task_id: Any) -> None:
 def _add_marker(queue: Queue, id: str, payload: int | None = None) -> None:
     """Stores a marker, unless it exists. The push options keep it readable after it is done."""
     queue.push(
-        _MARKERS,
+        MARKERS,
         payload,
-        queue=_MARKERS,
+        queue=MARKERS,
         id=id,
         idempotent=True,
         idempotent_for=_MARKER_SECONDS,
         track=True,
     )
     # No worker serves this queue, so complete the marker here, with any that a crash has left.
-    while marker := queue.reserve(_MARKERS):
+    while marker := queue.reserve(MARKERS):
         marker.done()

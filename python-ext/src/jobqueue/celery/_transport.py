@@ -22,8 +22,9 @@ from kombu.transport import virtual
 from .._core import Job
 from ..errors import OutcomeUnknown, StoreError
 from ._call import Call, current_call
+from ._deletion import purge
 from ._message import Message
-from ._push import note_chord_member, push
+from ._push import push
 from ._retry import consumed_jobs
 from ._settings import EVENTS as NO_EVENTS_WARNING
 from ._settings import RPC as NO_RPC_ERROR
@@ -69,9 +70,6 @@ class Channel(virtual.Channel):
             "properties": message["properties"],
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
-        # A chord's body inherits the tags that its members share. A member may itself be a chain.
-        if call.canvas.get("chord") or call.canvas.get("chain"):
-            note_chord_member(self.app, call, envelope)
 
         queues = self._bound_queues(exchange, routing_key) if exchange else [routing_key]
         for queue in queues:
@@ -117,7 +115,7 @@ class Channel(virtual.Channel):
         return reply._replace(message_count=self.count_waiting(reply.queue))
 
     def queue_purge(self, queue: str, *args: Any, **options: Any) -> int:
-        return int(self.app.queue.clear(queue))
+        return purge(self.app, queue)
 
     def queue_delete(
         self,

@@ -15,6 +15,7 @@ from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
 from ._control import Control
+from ._deletion import delete_results_with_jobs
 from ._settings import open_store, starts_per_second
 from ._transport import Transport, push_flags
 
@@ -58,6 +59,7 @@ class CeleryMixin(_Base):
     def queue(self) -> Queue:
         """The Queue that holds the tasks. Raises ImproperlyConfigured if no store is configured."""
         queue = open_store(self)
+        delete_results_with_jobs(self, queue)
         return queue
 
     def create_worker(self) -> BaseWorker:
