@@ -12,29 +12,45 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "core/job/origin.h"
+#include "core/job/info.h"
 #include "driver/codec.h"
 #include "payload/arguments.h"
 
 /* A summary omits a header (the job's encoded options) or arguments above these sizes. */
 enum { HEADER_MAX_BYTES = 8192, ARGUMENTS_MAX_BYTES = 2048 };
 
+enum { RERUN_ENTRIES = 2 };
+
+/* Returns the number of copied context entries. */
+static size_t copy_rerun_entries(const jobq__header *header, jobq__pair out[RERUN_ENTRIES])
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < header->context_count && count < RERUN_ENTRIES; i++) {
+        const jobq_slice key = header->context[i].key;
+
+        if (jobq__slice_equal(key, jobq__slice_text(JOBQ__CONTEXT_NO_RERUN)) ||
+            jobq__slice_equal(key, jobq__slice_text(JOBQ__CONTEXT_RERUN_OF)))
+            out[count++] = header->context[i];
+    }
+    return count;
+}
+
 /* Returns the encoded header for a summary, or a NULL slice if it is too large or memory runs out.
  * `bytes` is the encoding of `header`.
  *
  * The header includes the job's context, a map of the application's strings, which must not outlive
- * the job. It is removed, except for the keys that `jobqueue forget` needs to find the summary when
- * it erases a person's data (job/origin.h). */
+ * the job. It is removed, except for the entries about reruns. */
 static jobq_slice strip_context(jobq__summary_scratch *scratch, const jobq__header *header,
                                 jobq_slice bytes)
 {
     if (header->context_count > 0 || header->arguments.p) {
-        jobq__pair kept[JOBQ__KEPT_CONTEXT_MAX];
+        jobq__pair kept[RERUN_ENTRIES];
         jobq__header stripped = *header;
 
         stripped.arguments = jobq__slice(NULL, 0); /* the summary has its own */
         stripped.context = kept;
-        stripped.context_count = jobq__context_copy_kept(header, kept);
+        stripped.context_count = copy_rerun_entries(header, kept);
         jobq__buf_reset(&scratch->header);
         if (jobq__header_write(&scratch->header, &stripped) < 0)
             return jobq__slice(NULL, 0);
@@ -44,8 +60,7 @@ static jobq_slice strip_context(jobq__summary_scratch *scratch, const jobq__head
 }
 
 /* Returns the job's encoded arguments for its summary, or a NULL slice unless all of them fit. A
- * partial copy could have a person's name, but not the id by which a request to erase that person's
- * data would find it. */
+ * partial copy could have a customer's name, but not the id by which a deletion would find it. */
 static jobq_slice copy_arguments(jobq__summary_scratch *scratch, const jobq__header *header,
                                  jobq_slice body)
 {

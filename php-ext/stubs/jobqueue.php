@@ -2194,14 +2194,6 @@ final class QueueInternals
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void {}
 
     /**
-     * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.
-     *
-     * @param string $arguments that job's arguments, as a JSON object
-     * @param string|null $origin that job's own entry
-     */
-    public static function formatOrigin(\JobQueue\Queue $queue, string $id, string $arguments, ?string $origin = null): string {}
-
-    /**
      * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
      * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
      *

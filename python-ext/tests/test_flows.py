@@ -281,5 +281,4 @@ def test_added_members_continue_the_trace() -> None:
     worker.handle("added", lambda job, payload: contexts.append(job.context))
     queue.batch([("adds", None, {"context": {"tenant": "a", **trace}})])
     worker.run(stop_when_empty=True)
-    origin = {"$origin": contexts[0]["$origin"]}
-    assert contexts == [trace | origin, {"traceparent": "own"} | origin]
+    assert contexts == [trace, {"traceparent": "own"}]

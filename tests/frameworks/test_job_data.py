@@ -426,7 +426,9 @@ def test_tags_follow_a_child_job_or_a_member_of_a_flow(given, parcel):
 
 @cases(
     "parcel",
-    rows(["laravel", "celery"], "member") + rows(["celery"], "child") + rows(["celery"], "callback"),
+    rows(["laravel", "celery"], "member")
+    + rows(["celery"], "child")
+    + rows(["celery"], "callback"),
 )
 def test_tags_do_not_follow_a_job_that_the_framework_pushes(given, parcel):
     shop, selector = given(jobs_in_every_state), f"--arg=parcel=private42x{parcel}"

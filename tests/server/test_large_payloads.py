@@ -89,7 +89,7 @@ def test_a_large_job_without_a_header_has_arguments(queue, server, tmp_path):
     assert Api(server).job_ids(arg="customer=42") == [id]
 
 
-def test_an_erasure_finds_the_arguments_that_an_idempotent_job_leaves(queue, server):
+def test_a_deletion_finds_the_arguments_that_an_idempotent_job_leaves(queue, server):
     queue.push("mail", {"html": HTML, "customer": 42}, id="once", idempotent=True)
     worker = Worker(queue, processes=0, output="quiet")
     worker.handle("mail", lambda job, payload: None)

@@ -18,7 +18,6 @@
 #include "core/job/info.h"
 #include "core/job/job_error.h"
 #include "core/job/large_body.h"
-#include "core/job/origin.h"
 #include "driver/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/undos.h"
@@ -137,8 +136,6 @@ static int check_rerun(const jobq_info *job)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "it belongs to a flow or a parent job, which a copy cannot join; %s",
                                remedy);
-    /* This entry names a framework that keeps state of its own for the job, such as a Laravel lock,
-     * and would have to help to erase it. */
     if (jobq__info_context(job, JOBQ__CONTEXT_NO_RERUN).p)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its framework ties it to a chain, batch, chord, callback or unique "

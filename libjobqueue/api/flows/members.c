@@ -14,8 +14,8 @@
  * a chain or graph. orchestration/flows/format.h defines these records.
  *
  * A member that has a job is in that job's state. The states of the others are "waiting" (not
- * enqueued yet), "done", "skipped" (will never run, or was erased with a person's data), "deleted"
- * (failed, and its dead job is gone) and "unreadable" (a record is damaged).
+ * enqueued yet), "done", "skipped" (will never run), "deleted" (failed, and its dead job is gone)
+ * and "unreadable" (a record is damaged).
  *
  * A member has two numbers. Its position (0, 1, 2, ...) is its place in the list. Its index
  * identifies its records, and is in a separate range if the member was added to a running flow.
@@ -239,7 +239,7 @@ static void fill_state_and_details(listing *list, jobq_flow_member *member, bool
         member->state = "unreadable";
         return;
     }
-    if (is_marker(result, JOBQ__RESULT_OF_ERASED) || is_marker(result, JOBQ__RESULT_OF_SKIPPED)) {
+    if (is_marker(result, JOBQ__RESULT_OF_SKIPPED)) {
         member->state = "skipped";
         return;
     }

@@ -50,8 +50,6 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
         return fail_result(JOBQ_ENOTFOUND, id, key, "has failed, so it has no result", "");
     if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)))
         return fail_result(JOBQ_ENOTFOUND, id, key, "was skipped, so it has no result", "");
-    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_ERASED)))
-        return fail_result(JOBQ_ENOTFOUND, id, key, "was deleted with its result", "");
     if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
         return fail_result(JOBQ_EPAYLOAD, id, key,
                            "has a result that is damaged or was written by a later version", "");

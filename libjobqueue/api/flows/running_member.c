@@ -12,7 +12,6 @@
 #include "api/flows/flows.h"
 #include "api/flows/member_job.h"
 #include "core/job/job.h"
-#include "core/job/origin.h"
 #include "orchestration/coordinator/txn/outbox.h"
 
 /* Returns the job's number in its flow, or -1 if it is in none. */
@@ -66,23 +65,6 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     return release_store(job, &access, rc);
 }
 
-/* Records in the new member's context that `job` has added it. If `job` has a person's data, a
- * request to erase that person's jobs then finds the member too (core/job/origin.h). Only a lack of
- * memory is an error: a context that is full or has an origin already stays as it is. */
-static int set_origin(const jobq_job *job, jobq_message *message)
-{
-    jobq__buf origin = {0};
-    int rc = JOBQ_ENOMEM;
-
-    jobq__origin_write(&origin, jobq__slice_text(job->id), &job->header, job->body);
-    if (!origin.failed)
-        rc = jobq_message_add_context(message, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
-                                      origin.p, origin.n);
-    jobq__buf_free(&origin);
-    jobq__error_clear();
-    return rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
-}
-
 /* Validates a new member and converts it to *push. It inherits the trace and tags of `job`. */
 static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_message *message,
                           jobq_push *push)
@@ -94,9 +76,6 @@ static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_me
     if (!message)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
     jobq__member_inherit_trace(job, message);
-    rc = set_origin(job, message);
-    if (rc < 0)
-        return rc;
 
     /* With own_kind_wins, a member tagged "customer:43" does not also get "customer:42". */
     message->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};

@@ -4,15 +4,11 @@
  * independent of each other.
  *
  * The table at the end gives each method's name, its function, whether it returns ONE value or a
- * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
- * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
- * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * list of MANY, and its parameters (table.h). A function finds its arguments in `call`.
  */
 #include "api/admin/cancelled_batches.h"
 #include "api/operations/table.h"
-#include "core/job/origin.h"
 #include "core/queue.h"
-#include "util/error.h"
 
 /* For test helpers: moves the store's clock forward. */
 static int advance_time(operation_call *call)
@@ -41,28 +37,6 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
-/* When job A pushes job B, B gets the metadata entry "$origin", which describes A. A request to
- * erase the jobs of the user in A's arguments thus finds B too (core/job/origin.h).
- *
- * Emits that value, given A's `id`, its `arguments` as a JSON object, and its own `origin`. */
-static int format_origin(operation_call *call)
-{
-    /* jobq__origin_write takes a stored job, so build the part of A's header that it needs. */
-    const jobq__pair inherited = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN),
-                                  jobq__slice(TEXT(call->origin))};
-    const jobq__header header = {
-        .format = JOBQ_FORMAT_JSON, .context = &inherited, .context_count = 1};
-    jobq__buf origin = {0};
-    int rc;
-
-    jobq__origin_write(&origin, jobq__slice(TEXT(call->id)), &header,
-                       jobq__slice(TEXT(call->arguments)));
-    jobq__emit_string(call->out, NULL, jobq__buf_text(&origin));
-    rc = origin.failed ? jobq__error_nomem() : 0;
-    jobq__buf_free(&origin);
-    return rc;
-}
-
 /* clang-format off */
 const jobq_operation jobq__adapter_operations[] = {
     {"advance_time", advance_time, ONE,
@@ -71,8 +45,6 @@ const jobq_operation jobq__adapter_operations[] = {
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
-    {"format_origin", format_origin, ONE,
-     {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {0},
 };
 /* clang-format on */

@@ -23,7 +23,6 @@
 #include "api/flows/flows.h"
 #include "api/flows/member_job.h"
 #include "api/steps/child_deadlock.h"
-#include "core/job/description.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
@@ -85,19 +84,8 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
     return rc;
 }
 
-/* Stores the parent's name, tags and arguments with the flow. A request to erase one user's data
- * can then find the flow through them. */
-static void store_parent_description(jobq__txn *txn, jobq_slice flow, const jobq_job *parent)
-{
-    const jobq_slice key = jobq__flow_parent_key(txn, flow);
-
-    jobq__job_describe(jobq__txn_encoder(txn), parent, (jobq__stored_result){0});
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoder's bytes, with a checksum */
-}
-
-/* Returns the summary of a new flow, which the caller stores. Also writes a description of the
- * parent, lists the flow as unfinished, and sets a timer that checks that the parent still
- * waits. */
+/* Returns the summary of a new flow, which the caller stores. Also lists the flow as unfinished,
+ * and sets a timer that checks that the parent still waits. */
 static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
 {
     const jobq__flow_summary summary = {
@@ -110,7 +98,6 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
         .created = (int64_t)children->count,
         .created_at_ms = txn->now_ms};
 
-    store_parent_description(txn, summary.id, children->parent);
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
     jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);
     return summary;

@@ -15,7 +15,6 @@
 
 #include "config/validate.h"
 #include "core/job/job_error.h"
-#include "core/job/origin.h"
 #include "core/job/retry.h"
 #include "driver/common.h"
 #include "driver/lane.h"
@@ -216,7 +215,12 @@ bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t
 
 jobq_slice jobq__info_context(const jobq_info *info, const char *key)
 {
-    return jobq__context_find(jobq__info_header(info), key);
+    const jobq__header *header = jobq__info_header(info);
+
+    for (size_t i = 0; i < header->context_count; i++)
+        if (jobq__slice_equal(header->context[i].key, jobq__slice_text(key)))
+            return header->context[i].value;
+    return jobq__slice(NULL, 0);
 }
 
 /* The tags are stored as one comma-separated string, so the result is not NUL-terminated. */

@@ -74,6 +74,10 @@ const jobq__header *jobq__info_header(const jobq_info *info);
  * absent if the key is missing. Afterwards, info->header is decoded. */
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 
+/* "Reserved context entries" in doc/reference/payload.md describes these keys. */
+#define JOBQ__CONTEXT_NO_RERUN "$no_rerun"
+#define JOBQ__CONTEXT_RERUN_OF "$rerun_of"
+
 /* ---- arguments ------------------------------------------------------------------------------- */
 
 /* A job's arguments are the named values in its payload, which listings show and filter by. The

@@ -7,8 +7,8 @@
 #include <jobqueue/sys/worker.h>
 #include <string.h>
 
-#include "core/job/description.h"
 #include "core/job/job.h"
+#include "core/job/result.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -136,12 +136,10 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
     jobq__stored_result stored = collect_progress_and_result(job, with_result);
     const bool has_content = stored.has_percent || stored.body.p || stored.error.p;
 
-    /* A flow still shows a finished job after the job is deleted. jobq__job_describe therefore
-     * encodes the job's name and arguments together with the result. */
+    /* A flow still shows these after the job is deleted. */
     if (with_result && job->policy.in_flow) {
+        stored.name = job->name;
         stored.run_ms = run_time_ms(job);
-        jobq__job_describe(out, job, stored);
-        return;
     }
     jobq__buf_reset(out);
     /* A job in a flow stores even an empty result, so that the flow can tell it from a lost one. */

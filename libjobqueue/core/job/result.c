@@ -4,7 +4,7 @@
  *
  *     [percent, note, format, body, error]
  *     [percent, note, format, body, error, log]
- *     [percent, note, format, body, error, name, run_ms, description]
+ *     [percent, note, format, body, error, name, run_ms]
  *
  * `percent` and `note` are the progress. `body` is the return value, encoded in `format`.
  *
@@ -18,7 +18,7 @@
 #include <jobqueue/payload.h>
 #include <string.h>
 
-enum { FIELD_COUNT = 5, LOG_FIELD_COUNT = 6, FLOW_FIELD_COUNT = 8 };
+enum { FIELD_COUNT = 5, LOG_FIELD_COUNT = 6, FLOW_FIELD_COUNT = 7 };
 /* MessagePack type bytes. */
 enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, INT_64 = 0xd3, STR_32 = 0xdb };
 
@@ -74,7 +74,6 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
         put_slice(out, STR_32, result->name);
         jobq__buf_addc(out, (char)INT_64);
         put_big_endian(out, (uint64_t)result->run_ms, 8);
-        put_slice(out, BIN_32, result->description);
     } else if (result->log.p) {
         put_slice(out, BIN_32, result->log);
     }
@@ -120,7 +119,7 @@ static bool read_slice(jobq_reader *reader, jobq_kind kind, string_copier *strin
 static bool read_optional_fields(jobq_reader *reader, string_copier *strings,
                                  jobq__stored_result *out)
 {
-    enum { NAME_OR_LOG, RUN_MS, DESCRIPTION };
+    enum { NAME_OR_LOG, RUN_MS };
     jobq_token token;
     int rc;
 
@@ -131,8 +130,6 @@ static bool read_optional_fields(jobq_reader *reader, string_copier *strings,
             out->log = copy_text(strings, &token);
         else if (i == RUN_MS && token.kind == JOBQ_INT && out->name.p)
             out->run_ms = token.as.integer;
-        else if (i == DESCRIPTION && token.kind == JOBQ_BYTES && out->name.p)
-            out->description = copy_text(strings, &token);
     return rc == 0;
 }
 

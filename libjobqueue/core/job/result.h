@@ -6,8 +6,8 @@
  *
  * The struct below describes these values. One of the following may come after them:
  *
- *  - The job's name, its run time in ms and its description (description.h), if the job is in a
- *    flow (a chain, batch or graph). The flow keeps them after the job is deleted.
+ *  - The job's name and its run time in ms, if the job is in a flow. The flow keeps them after the
+ *    job is deleted.
  *  - The log of a job that is still running, as binary data.
  *
  * Later versions may append further values. Below, a slice is absent if its pointer is NULL.
@@ -34,7 +34,6 @@ typedef struct {
     /* Only for a finished job in a flow. Otherwise `name` is absent. */
     jobq_slice name;
     int64_t run_ms;
-    jobq_slice description; /* what else the flow shows of the job, such as its arguments */
 
     jobq_slice log; /* the last lines that a running job has logged, or absent */
 } jobq__stored_result;

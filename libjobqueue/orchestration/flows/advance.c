@@ -52,7 +52,7 @@ static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
      * flow". The types of requests start at CHUNK (format/event.h). */
     const bool is_request = event->type >= JOBQ__FLOW_EVENT_CHUNK;
 
-    if (flow->summary.is_discarded) /* the flow was damaged or is being erased */
+    if (flow->summary.is_discarded) /* the flow was damaged */
         return;
     if (is_request)
         jobq__flow_apply_request(updater, flow, event);
@@ -86,7 +86,6 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->dead_to_retry <= 0;
     const int64_t member_count = summary->created + summary->added;
-    /* Members that were skipped because their data was erased do not make the flow fail. */
     const bool is_complete = summary->done + summary->skipped >= member_count;
 
     if (!jobq__flow_is_stopped(summary)) {

@@ -8,8 +8,7 @@
  *     child         result key              failure key            outcome in the report
  *     0 returns 42  42                                             DONE, 42
  *     1 dies        JOBQ__RESULT_OF_FAILED  "disk full"            FAILED, "disk full"
- *     2 is erased   JOBQ__RESULT_OF_ERASED                         FAILED, "the job was deleted"
- *     3 still runs                                                 RUNNING
+ *     2 still runs                                                 RUNNING
  *
  * The report is a single value, so its results and errors may total only 4 MiB. The batch's record
  * (`summary`) counts those bytes as the children end.
@@ -187,8 +186,6 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
     const jobq_step running = {.state = JOBQ_STEP_RUNNING};
     jobq__stored_result result;
 
-    if (is_marker(stored, JOBQ__RESULT_OF_ERASED))
-        return failure("deleted", "the job was deleted");
     if (is_marker(stored, JOBQ__RESULT_OF_FAILED))
         return summary->is_withdrawn ? running : read_failure(txn, summary->id, index);
     if (!stored.p) {

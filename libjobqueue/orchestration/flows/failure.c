@@ -11,7 +11,6 @@
 
 #include <string.h>
 
-#include "core/job/description.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
 #include "payload/header.h"
@@ -42,20 +41,8 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
     return jobq__txn_copy(txn, jobq__slice(text, n));
 }
 
-/* Stores the failed job's name, tags and arguments. The flow's copy of the error may contain
- * personal data. A request such as "erase all jobs tagged customer:7" (api/admin/erase.c) must find
- * the copy even after the job has been deleted. */
-static void store_job_description(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
-                                  jobq_slice error)
-{
-    const jobq_slice key = jobq__flow_first_failed_key(txn, flow);
-
-    jobq__record_describe(jobq__txn_encoder(txn), job, (jobq__stored_result){.error = error});
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
-}
-
 /* Returns the failure for an event which says that a job of the flow has died or was deleted. For a
- * dead job, this reads the name and error from the store, and stores the job's description. */
+ * dead job, this reads the name and error from the store. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
     /* The key is the job's label within its flow, such as "resize", or by default its index. */
@@ -73,7 +60,6 @@ jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event 
     if (rc >= 0 && found.first) {
         failure.name = jobq__txn_copy(txn, found.first->name);
         failure.error = jobq__failure_text(txn, found.first);
-        store_job_description(txn, event->flow, found.first, failure.error);
     } else if (rc < 0 && rc != JOBQ_ENOTFOUND) { /* one bad row must not block all flows */
         failure.error = jobq__slice_text("the dead job could not be read");
     }

@@ -17,10 +17,7 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job);
 
 /* Called at a flow's first failure, when `event` reports that one of its jobs has died or was
  * deleted. Returns the description that the flow keeps: the job's id and an error, and for a dead
- * job also its name.
- *
- * The error may contain personal data. This therefore also stores a dead job's tags and arguments
- * with the flow, so that a request to erase one customer's data can find the copy. */
+ * job also its name. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event);
 
 /* Prepares the job that runs the flow's `catch` callback. `push` describes that job. Returns it

@@ -14,7 +14,6 @@
  *     event.h      the messages that change a flow, such as "member 3 is done"
  *     ids.h        the ids of flows and members
  *     keys.h       the keys of the records
- *     job_copy.h   finds job data in the records, in order to erase it
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
@@ -22,7 +21,6 @@
 #include "orchestration/flows/format/alias.h"
 #include "orchestration/flows/format/event.h"
 #include "orchestration/flows/format/ids.h"
-#include "orchestration/flows/format/job_copy.h"
 #include "orchestration/flows/format/keys.h"
 #include "orchestration/flows/format/node.h"
 #include "orchestration/flows/format/outline.h"

@@ -13,7 +13,7 @@
  *     DEAD_DELETED   was dead, and is deleted     dead - 1               unchanged
  *
  * `dead` thus counts the failed jobs that can still be retried. A member counts as `skipped`
- * instead if it was erased, or did not run because the flow is "stopped" (cancelled or abandoned).
+ * instead if it did not run because the flow is "stopped" (cancelled or abandoned).
  *
  * A flow can have a `parent`. Suppose that the job Order starts the child jobs Pack and Bill as a
  * batch, and waits for them:
@@ -180,21 +180,10 @@ static bool is_skip(const jobq__loaded_flow *flow, const jobq__flow_event *event
            jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
 
-/* Whether the member was deleted by a request to erase data, such as one user's. Such a request
- * stores a marker as the member's result before it deletes the job (api/admin/erase.c). */
-static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
-{
-    return event->type == JOBQ_JOB_EVENT_CLEARED &&
-           jobq__slice_equal(jobq__member_result_get(txn, result_key(txn, event)),
-                             jobq__slice_text(JOBQ__RESULT_OF_ERASED));
-}
-
 void jobq__flow_prefetch_job_event(jobq__txn *txn, const jobq__flow_event *event)
 {
     if (removes_dead_job(event))
         jobq__txn_prefetch(txn, jobq__member_dead_key(txn, event->flow, event->job_id));
-    if (event->type == JOBQ_JOB_EVENT_CLEARED) /* for is_erasure */
-        jobq__txn_prefetch(txn, result_key(txn, event));
 }
 
 void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
@@ -212,11 +201,6 @@ void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *
         /* A dead callback may be retried, so it stays open until it is done or deleted. */
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
-    } else if (is_erasure(updater->txn, event)) {
-        flow->summary.skipped++;
-        /* If the erased member was the last active one, the flow now finishes. That would trigger
-         * its callbacks, but erasing data must not run any. */
-        flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;
         jobq__member_result_put(updater->txn, result_key(updater->txn, event),

@@ -137,8 +137,6 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
     if (!has_callback || was_triggered)
         return;
     summary->triggered_callbacks |= 1 << which;
-    if (flow->withholds_callbacks) /* the flow's data was erased, so the callback never runs */
-        return;
     summary->open_callbacks++;
     /* Callbacks are stored like members, under indexes above those of all members. */
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_CALLBACK,

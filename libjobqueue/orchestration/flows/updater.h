@@ -28,9 +28,8 @@
 typedef struct jobq__loaded_flow {
     struct jobq__loaded_flow *next;
     jobq_slice id;
-    bool exists;              /* `summary` is valid */
-    bool is_unreadable;       /* a summary is stored, but cannot be decoded; `exists` is false */
-    bool withholds_callbacks; /* run no callbacks: the flow ends because its data was erased */
+    bool exists;        /* `summary` is valid */
+    bool is_unreadable; /* a summary is stored, but cannot be decoded; `exists` is false */
     jobq__flow_summary summary;
 } jobq__loaded_flow;
 

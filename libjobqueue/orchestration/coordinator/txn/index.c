@@ -15,8 +15,6 @@
 #include "config/validate.h"
 #include "util/error.h"
 
-/* ---- the index ------------------------------------------------------------------------------- */
-
 /* Records that `queue` has keys of this kind. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue)
 {
@@ -69,53 +67,5 @@ int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
                 add_queue_name(&txn, page.items[i].key, out);
     rc = txn.error;
     jobq__txn_free(&txn);
-    return rc;
-}
-
-/* ---- iterating over the keys of queues ------------------------------------------------------- */
-
-/* Calls `visit` for each key in one queue's map that starts with `prefix`. A nonzero result of
- * `visit` ends the iteration and is returned. */
-int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
-                   void *context)
-{
-    enum { PAGE_KEYS = 200 };
-    jobq__buf last_key = {0};
-    jobq_kv_range page;
-    int rc;
-
-    do {
-        jobq__txn txn; /* one per page, because it keeps all that it reads in memory */
-
-        jobq__txn_init(&txn, store, queue);
-        page = jobq__txn_prefix_range(&txn, prefix, PAGE_KEYS);
-        if (last_key.n > 0)
-            page.from = jobq__txn_key_after(&txn, jobq__slice(last_key.p, last_key.n));
-        jobq__txn_next_page(&txn, &page);
-        rc = txn.error;
-        for (size_t i = 0; i < page.count && rc == 0; i++) {
-            jobq__buf_reset(&last_key);
-            jobq__buf_add(&last_key, page.items[i].key.p, page.items[i].key.n);
-            rc = last_key.failed ? jobq__error_nomem() : visit(context, queue, page.items[i]);
-        }
-        jobq__txn_free(&txn);
-    } while (rc == 0 && page.more && page.count > 0);
-    jobq__buf_free(&last_key);
-    return rc;
-}
-
-/* Calls `visit` for the keys of `visited_kind` in every queue that the index lists under
- * `indexed_kind`. The two differ for a kind that is not indexed itself. For example, the
- * JOBQ__KEY_FLOW_DATA keys are in the queues that are listed under JOBQ__KEY_FLOW. */
-int jobq__index_each_key(jobq__store *store, jobq__key_kind indexed_kind,
-                         jobq__key_kind visited_kind, jobq__key_visitor visit, void *context)
-{
-    const char prefix = (char)visited_kind;
-    jobq_batch queues = {0};
-    int rc = jobq__index_queues(store, indexed_kind, &queues);
-
-    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
-        rc = jobq__each_key(store, record->queue, jobq__slice(&prefix, 1), visit, context);
-    jobq__batch_free(&queues);
     return rc;
 }

@@ -18,29 +18,11 @@
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* ---- the index ------------------------------------------------------------------------------- */
-
 /* Adds `queue` to the index. Call this before writing a key of this kind. It takes one read, and a
  * write the first time. Returns 0 or an error code. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue);
 /* Lists the queues that may have keys of this kind. Each becomes a record in `out`, of which only
  * the field `queue` is set. Returns 0 or an error code. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
-
-/* ---- iterating over keys --------------------------------------------------------------------- */
-
-/* Receives one key and its value. Returns 0 to continue, or any other value to stop. */
-typedef int (*jobq__key_visitor)(void *context, jobq_slice queue, jobq_kv item);
-
-/* Calls `visit` for each key of one queue that starts with `prefix`, reading a page at a time.
- * Returns 0, a store error, or the value with which `visit` stopped. */
-int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
-                   void *context);
-
-/* Like jobq__each_key, for the keys of `visited_kind` in all queues that the index lists under
- * `indexed_kind`. The two differ only to visit a kind that is not indexed itself: the
- * JOBQ__KEY_FLOW_DATA keys, for example, are in the queues that are listed under JOBQ__KEY_FLOW. */
-int jobq__index_each_key(jobq__store *store, jobq__key_kind indexed_kind,
-                         jobq__key_kind visited_kind, jobq__key_visitor visit, void *context);
 
 #endif

@@ -12,8 +12,6 @@
  *     FLOW_DATA, U, UNMET_DEPENDENCIES, 2   for how many it still waits
  *     FLOW_DATA, U, DEAD_JOB, a job's id    exists while that job is dead
  *     FLOW_DATA, U, CHILD_FAILURE, 2        member 2's error, for a job that awaits the flow
- *     FLOW_DATA, U, PARENT                  the name, tags and arguments of that awaiting job
- *     FLOW_DATA, U, FIRST_FAILURE           the same of the first member that has failed
  *     FLOW_DATA, U, RESULT, "resize"        the result of the member with the label "resize"
  *     FLOW_DATA, U, OUTLINE, 0              page 0 of the list of members, for display
  *
@@ -100,18 +98,6 @@ jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__encode_int(begin_data_key(txn, flow, JOBQ__DATA_CHILD_FAILURE), index);
-    return jobq__txn_encoded(txn);
-}
-
-jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow)
-{
-    begin_data_key(txn, flow, JOBQ__DATA_PARENT);
-    return jobq__txn_encoded(txn);
-}
-
-jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow)
-{
-    begin_data_key(txn, flow, JOBQ__DATA_FIRST_FAILURE);
     return jobq__txn_encoded(txn);
 }
 

@@ -34,8 +34,6 @@ enum {
     JOBQ__DATA_UNMET_DEPENDENCIES = 'u',
     JOBQ__DATA_DEAD_JOB = 'd',
     JOBQ__DATA_CHILD_FAILURE = 'e',
-    JOBQ__DATA_PARENT = 'p',
-    JOBQ__DATA_FIRST_FAILURE = 'f',
     JOBQ__DATA_RESULT = 'r',
     JOBQ__DATA_OUTLINE = 'o'
 };
@@ -51,11 +49,6 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* A failed member's error. It is kept if the flow has a "parent", a job that waits for it. */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-
-/* The name, tags and arguments of the parent, and of the first failed member. They let "erase all
- * jobs tagged customer:7" find the flow's data after those jobs are gone (job_copy.h). */
-jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
-jobq_slice jobq__flow_first_failed_key(jobq__txn *txn, jobq_slice flow);
 
 /* A member's result. It is stored under the application's label for the member, such as "resize".
  * If `custom_label` is absent, the label is derived from `index`. */

@@ -13,7 +13,6 @@
 #include "orchestration/flows/format/keys.h"
 
 #define JOBQ__RESULT_OF_FAILED "failed"
-#define JOBQ__RESULT_OF_ERASED "erased"      /* the job was deleted to erase a person's data */
 #define JOBQ__RESULT_UNKNOWN "unknown"       /* the job is done, but its worker stored no result */
 #define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
 

@@ -48,7 +48,7 @@ typedef struct {
 
     /* Flags that are set during the flow's life: */
     int64_t cancels_hard; /* the cancellation also interrupts running members */
-    int64_t is_discarded; /* the flow ignores events: it was unreadable or is being erased */
+    int64_t is_discarded; /* the flow ignores events: it was unreadable */
     int64_t is_sealed;    /* the producer will store no more members */
 
     /* Numbers of jobs. The flow has created + added members in total. A started member ends as
@@ -58,7 +58,7 @@ typedef struct {
     int64_t started; /* members that have been enqueued, including those that have ended */
     int64_t done;
     int64_t failed;         /* members that have died or were deleted, and were not retried */
-    int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
+    int64_t skipped;        /* started members that were deleted from a stopped flow */
     int64_t dead;           /* the members and callbacks that are dead jobs now */
     int64_t notifying;      /* done members whose dependents are yet to be told (node.h) */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
