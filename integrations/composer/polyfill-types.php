@@ -163,6 +163,7 @@ final class ActionIncomplete extends QueueException
 {
     public int $affected = 0;
     public int $skipped = 0;
+    public array $reasons = [];
 }
 
 final class WaitTimeout extends QueueException
@@ -431,6 +432,7 @@ final class Queue implements QueueInterface
     public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function move(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, ?string $to = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function steps(string $id): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function clear(string $queue, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }

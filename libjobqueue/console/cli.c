@@ -108,7 +108,7 @@ static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
     const bool is_action = cli->command->run != jobq__cmd_jobs;
     jobq_name_lookup lookup = {.name = parsed->selector.name};
 
-    /* "jobs" and the actions (retry, forget, move and cancel) keep --name in `filter`. */
+    /* "jobs" and the actions (retry, delete, move and cancel) keep --name in `filter`. */
     if (parsed->filter.name)
         return (jobq_name_lookup){.name = parsed->filter.name,
                                   .queue = parsed->filter.queue,

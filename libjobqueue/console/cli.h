@@ -48,8 +48,7 @@ typedef struct {
 
     /* Selecting and listing jobs */
     jobq_filter filter;
-    bool has_filter;  /* an option other than --state has set a member of `filter` */
-    bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
+    bool has_filter; /* an option other than --state has set a member of `filter` */
     bool all, exact_name, breakdown, raw;
     const char *after;
     int64_t limit;   /* the page size, which has a default */

@@ -20,7 +20,7 @@
 #include "util/str.h"
 
 static const char action_exit_codes[] =
-    "0 success, 1 no job matched, or some jobs were skipped or not found";
+    "0 success, even if no job matches, 1 some jobs were skipped or not found";
 
 static const jobq__command commands[] = {
     {
@@ -121,7 +121,7 @@ static const jobq__command commands[] = {
         .summary = "list flows and their progress, newest first",
         .details =
             "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
-            "cancel, retry and forget accept the id of a flow.",
+            "cancel, retry and delete accept the id of a flow.",
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_flows,
@@ -157,21 +157,18 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_rerun,
     },
     {
-        .name = "forget",
+        .name = "delete",
         .topic = JOBQ__TOPIC_CHANGE,
-        .example = "forget --name=SendInvoice --dry-run",
+        .example = "delete --name=SendInvoice --dry-run",
         .arguments = "[ID...]",
         .summary = "delete jobs that are not running",
-        .details = "Without --state, a filter selects dead and cancelled jobs, and an id any "
-                   "finished job or flow. No failure hooks run. With --older-than, jobs and flows "
-                   "whose retention has expired are deleted too, as a worker would. --state=any "
-                   "with --tag, --arg, --group or --search erases a person's jobs: it also "
-                   "deletes their child jobs and results, and runs no callback.",
+        .details = "Without --state, a filter selects dead and cancelled jobs. A job is deleted "
+                   "with its steps, logs, result and summary, and no failure hook runs. Inside "
+                   "an application, the framework's record of the job is removed too.",
         .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 1 some jobs were skipped or not found, or no job matched "
-                      "(except with --older-than, and in an erasure)",
-        .run = jobq__cmd_forget,
+        .exit_codes = action_exit_codes,
+        .run = jobq__cmd_delete,
     },
     {
         .name = "move",
@@ -200,7 +197,7 @@ static const jobq__command commands[] = {
                    "its id.",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .max_args = JOBQ__ANY_NUMBER,
-        .exit_codes = "0 success, 1 the filter or an id did not match a waiting or running job",
+        .exit_codes = action_exit_codes,
         .run = jobq__cmd_cancel,
     },
     {
@@ -416,10 +413,11 @@ static const jobq__command commands[] = {
 static const jobq__alias aliases[] = {
     {.name = "continue", .command = "resume"},
     {.name = "failed", .command = "jobs", .option = "--state=dead"},
-    {.name = "flush", .command = "forget", .option = "--all", .needs_prefix = true},
+    {.name = "flush", .command = "delete", .option = "--all", .needs_prefix = true},
+    {.name = "forget", .command = "delete"},
     {.name = "listen", .command = "work", .option = "--reload"},
     {.name = "monitor", .command = "status", .option = "--max-after-colon"},
-    {.name = "prune-failed", .command = "forget", .option = "--hours=24"},
+    {.name = "prune-failed", .command = "delete", .option = "--hours=24"},
     {.name = "table", .command = "migrate", .needs_prefix = true},
 };
 

@@ -70,7 +70,7 @@ int jobq__cmd_limit(jobq__cli *cli);
 int jobq__cmd_schedule(jobq__cli *cli);
 int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_rerun(jobq__cli *cli);
-int jobq__cmd_forget(jobq__cli *cli);
+int jobq__cmd_delete(jobq__cli *cli);
 int jobq__cmd_move(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);
 int jobq__cmd_signal(jobq__cli *cli);
@@ -88,9 +88,17 @@ int jobq__cmd_copy(jobq__cli *cli);
 int jobq__cmd_help(jobq__cli *cli);
 
 /* Forms of the commands above that are implemented in another file. */
-int jobq__cmd_push_stdin(jobq__cli *cli);        /* push -, push --raw */
-int jobq__cmd_retry_edited(jobq__cli *cli);      /* retry --set; prints no totals */
+int jobq__cmd_push_stdin(jobq__cli *cli);
 int jobq__cmd_stats_watch(jobq__cli *cli);       /* stats --watch */
 int jobq__cmd_status_thresholds(jobq__cli *cli); /* status --max, status --max-age */
+
+/* Precedes the question that confirms a cancellation or deletion. */
+#define JOBQ__MEMBERS_WARNING "Chains, chords and batches wait for or end with their members."
+
+/* Notes that a deletion outside the application does not reach a framework's own records. */
+void jobq__cli_warn_if_standalone(jobq__cli *cli);
+/* Notes that --set leaves the job's tags, group and unique key alone, because the application may
+ * have derived them from the old arguments. */
+void jobq__cli_warn_about_edit(jobq__cli *cli, const char *id);
 
 #endif

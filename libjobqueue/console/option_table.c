@@ -132,7 +132,7 @@ static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *v
 
 static int set_older_than(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    cli->parsed.has_filter = cli->parsed.has_min_age = true;
+    cli->parsed.has_filter = true;
     if (strcmp(option->name, "hours") == 0)
         return set_duration(cli, option, value, "hours", 3600 * 1000);
     return set_age(cli, option, value, &cli->parsed.filter.before_ms);
@@ -191,7 +191,7 @@ static int add_list(jobq__cli *cli, const jobq__cli_option *option, const char *
 }
 
 #define ALL_COMMANDS NULL
-#define ACTION_COMMANDS "retry forget move cancel"
+#define ACTION_COMMANDS "retry delete move cancel"
 #define FILTER_COMMANDS "jobs " ACTION_COMMANDS
 #define SELECTOR_COMMANDS "pause resume limit"
 #define FIELD(member) offsetof(jobq__cli_args, member)
@@ -245,8 +245,8 @@ const jobq__cli_option jobq__cli_options[] = {
 
     /* Retrying, deleting and other actions on the jobs that were found */
     {"all", NULL, "select jobs without a filter", ACTION_COMMANDS, FIELD(all), set_flag},
-    {"dry-run", NULL, "show what would be done without changing anything", ACTION_COMMANDS,
-     FIELD(dry_run), set_flag},
+    {"dry-run", NULL, "list the first jobs and count all, without changing anything",
+     ACTION_COMMANDS, FIELD(dry_run), set_flag},
     {"fresh", NULL, "discard the stored steps and signals, so that the job starts again", "retry",
      FIELD(fresh), set_flag},
     {"step", "NAME", "run this step of one job again, and the steps after it", "retry", FIELD(step),
@@ -255,7 +255,7 @@ const jobq__cli_option jobq__cli_options[] = {
      "change an argument, keeping its type (NAME:=JSON sets any type); may be repeated",
      "retry rerun", FIELD(assignments), add_pair},
     {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
-     "forget clear", FIELD(without_undo), set_flag},
+     "delete clear", FIELD(without_undo), set_flag},
 
     /* Pauses and limits */
     {"all", NULL, "apply to all queues", "pause resume", FIELD(all), set_flag},
@@ -359,7 +359,7 @@ const jobq__cli_option jobq__cli_options[] = {
     {"man", NULL, NULL, "help", FIELD(man), set_flag},
     {"completion", "SHELL", NULL, "help", FIELD(completion), set_string},
     /* For the aliases that have the names of Laravel's commands. */
-    {"hours", "N", NULL, "forget", FIELD(filter.older_than_ms), set_older_than},
+    {"hours", "N", NULL, "delete", FIELD(filter.older_than_ms), set_older_than},
     {"max-after-colon", NULL, NULL, "status", FIELD(max_after_colon), set_flag},
 };
 
@@ -367,4 +367,4 @@ const size_t jobq__cli_option_count = JOBQ_ARRAY_LENGTH(jobq__cli_options);
 
 /* The option that names the code that runs the jobs. The host program provides its name (--exec,
  * --bootstrap or --app), placeholder and description. */
-const jobq__cli_option jobq__source_option = {"", "", "", "work forget", FIELD(source), set_string};
+const jobq__cli_option jobq__source_option = {"", "", "", "work delete", FIELD(source), set_string};

@@ -106,7 +106,7 @@ static bool accepts_option(const jobq__command *command, const jobq__cli_option 
            jobq__str_list_contains(option->commands, command->name, strlen(command->name));
 }
 
-/* Whether the command takes the source option. "forget" does only if the binding can load an
+/* Whether the command takes the source option. "delete" does only if the binding can load an
  * application without running its worker. */
 static bool accepts_source(const jobq_console *binding, const jobq__command *command)
 {
@@ -124,7 +124,7 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
 
     if (accepts_source(binding, command) && is_reached(&to_skip)) {
         describe_source_option(binding, out);
-        if (command->run == jobq__cmd_forget)
+        if (command->run == jobq__cmd_delete)
             out->description = "use this application's store, and also erase its own records";
         return true;
     }

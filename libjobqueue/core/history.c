@@ -145,15 +145,3 @@ int jobq__summaries_delete_page(jobq__history_reader *reader, jobq__summary_sele
         rc = delete_from_chunk(reader->store, &reader->chunks[i], selects, context);
     return rc;
 }
-
-int jobq__summaries_delete(jobq__store *store, jobq_slice queue, jobq__summary_selector selects,
-                           void *context)
-{
-    jobq__history_reader reader = {.store = store, .queue = queue};
-    int rc = 0;
-
-    while (rc == 0 && !reader.is_at_end)
-        rc = jobq__summaries_delete_page(&reader, selects, context);
-    jobq__batch_free(&reader.memory);
-    return rc;
-}

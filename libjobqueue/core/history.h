@@ -52,8 +52,5 @@ typedef int (*jobq__summary_selector)(void *context, const jobq__ended_attempt *
 /* Reads the next page and deletes the selected summaries. */
 int jobq__summaries_delete_page(jobq__history_reader *reader, jobq__summary_selector selects,
                                 void *context);
-/* The same for all pages of `queue`, or of all queues if queue.p is NULL. */
-int jobq__summaries_delete(jobq__store *store, jobq_slice queue, jobq__summary_selector selects,
-                           void *context);
 
 #endif

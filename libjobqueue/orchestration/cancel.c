@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels one job, for jobq_queue_cancel and for cancelled flows (chains, batches and graphs).
+ * Cancels jobs, for operators and for cancelled flows (chains, batches and graphs).
  *
  * A waiting job becomes dead, and a running job is asked to stop.
  *
@@ -10,12 +10,11 @@
  * (steps/request_undo.h). A job without attachments has no steps, and therefore nothing to undo.
  *
  * Cancelling thus has two stages: read the job to see whether it has steps, and then change it. The
- * job is not locked in between, so a worker may run it meanwhile. try_cancel does both stages for
- * one job. Bulk actions call jobq__cancel_prepare for each job, and then jobq__cancel_execute once.
+ * job is not locked in between, so a worker may run it meanwhile. jobq__cancel_member does both
+ * stages. Actions call jobq__cancel_prepare for each job, and then jobq__cancel_execute once.
  */
 #include "orchestration/cancel.h"
 
-#include <jobqueue/control.h>
 #include <jobqueue/inspect.h>
 
 #include "core/job/failure_hook.h"
@@ -108,16 +107,16 @@ static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_ca
     if (undo < 0)
         return undo;
     if (undo != JOBQ__UNDO_NOT_NEEDED)
-        return JOBQ_CANCEL_PENDING;
+        return JOBQ__CANCEL_PENDING;
 
     rc = jobq__cancel_execute(store, params, 1);
     if (rc < 0)
         return rc;
     if (params->result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
-        return params->skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
+        return JOBQ_EBUSY;
     if (params->result == JOBQ_EEXISTS) /* the store's code for a job that is running */
-        return JOBQ_CANCEL_PENDING;
-    return JOBQ_CANCELLED;
+        return JOBQ__CANCEL_PENDING;
+    return JOBQ__CANCELLED;
 }
 
 static bool has_ended(const jobq_record *record)
@@ -125,24 +124,19 @@ static bool has_ended(const jobq_record *record)
     return record->state == JOBQ_DONE || record->state == JOBQ_DEAD;
 }
 
-/* Reads the job params.id and cancels it. The caller may set these options in `params`:
- *
- * - hard: interrupt a running handler.
- * - deletes: delete a job that was never attempted, instead of making it dead.
- * - skip_locked: return JOBQ_EBUSY instead of waiting for another transaction's lock on the job.
- *
- * Returns JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if a worker must first stop or undo the job, or an
- * error code. */
-static int try_cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params params,
-                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
+int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                        bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
+    /* A worker does this in the background, and must not wait for a lock. */
+    jobq_cancel_params params = {
+        .id = id, .hard = hard, .deletes = may_delete, .skip_locked = true};
     jobq_batch batch = {0};
     int rc = find_job(store, queue, params.id, &batch);
     const jobq_record *record = batch.first;
 
     /* With skip_locked, the store answers "not found" both for a locked job and for an ended one.
      * Ended jobs stop here, so that undo_or_cancel does not report them as locked. */
-    if (rc == 0 && params.skip_locked && has_ended(record))
+    if (rc == 0 && has_ended(record))
         rc = JOBQ_ENOTFOUND;
     if (rc == 0) {
         if (jobq__job_was_attempted(&record->counters))
@@ -155,25 +149,4 @@ static int try_cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params p
     }
     jobq__batch_free(&batch);
     return rc;
-}
-
-int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t keep_dead_ms, jobq__cancelled_job *job_out)
-{
-    const jobq_cancel_params params = {.id = id, .hard = hard};
-    const int rc = try_cancel(store, queue, params, keep_dead_ms, job_out);
-
-    /* The store also reports a job as not found if it has stored its first step since it was read
-     * (see jobq__cancel_prepare). A second try sees that step. */
-    return rc == JOBQ_ENOTFOUND ? try_cancel(store, queue, params, keep_dead_ms, job_out) : rc;
-}
-
-/* Cancels a job of a flow. A worker does this in the background, and must not wait for a lock. */
-int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out)
-{
-    const jobq_cancel_params params = {
-        .id = id, .hard = hard, .deletes = may_delete, .skip_locked = true};
-
-    return try_cancel(store, queue, params, keep_dead_ms, job_out);
 }

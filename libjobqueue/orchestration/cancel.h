@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Cancels jobs. A waiting job becomes dead with the reason "cancelled", and a running job is asked
- * to stop. This is the common code of jobq_queue_cancel, of bulk actions, and of stopping a flow (a
- * chain, batch or graph).
+ * to stop. This is the common code of an operator's cancellation and of stopping a flow.
  *
  * `keep_dead_ms` is the configured retention of dead jobs.
  */
@@ -23,17 +22,16 @@ jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record);
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
-/* Cancels the job `id`. If queue.p is NULL, all queues are searched. With `hard`, a running handler
- * is interrupted. Returns:
- * - JOBQ_CANCELLED if the job is now dead;
- * - JOBQ_CANCEL_PENDING if a worker must first stop it or undo its work;
- * - an error code. For JOBQ_ENOTFOUND, jobq_error_last() may not have been set. */
-int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t keep_dead_ms, jobq__cancelled_job *job_out);
-/* The same for a job of a stopped flow, with two differences:
- * - With `may_delete`, a waiting job that was never attempted is deleted instead of becoming dead.
- * - If another transaction has locked the job, this returns JOBQ_EBUSY instead of waiting. Then
- *   too, jobq_error_last() may not have been set. */
+enum {
+    JOBQ__CANCELLED,
+    JOBQ__CANCEL_PENDING /* a worker must first stop the job or undo its work */
+};
+
+/* Cancels a job of a stopped flow. With `hard`, a running handler is interrupted. With
+ * `may_delete`, a waiting job that was never attempted is deleted instead of becoming dead.
+ *
+ * Returns one of the above or an error code. For JOBQ_ENOTFOUND, and JOBQ_EBUSY if a transaction
+ * has locked the job, jobq_error_last() may not have been set. */
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                         bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out);
 

@@ -7,9 +7,6 @@
 #include "util/clock.h"
 #include "util/str.h"
 
-#include <jobqueue/control.h>
-#include <jobqueue/sys/step_summary.h>
-
 #include <string.h>
 
 enum { DEFAULT_LIMIT = 50 };
@@ -43,35 +40,6 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
     if (rc < 0)
         return rc;
     jobq__json_bool(request->json, "ok", true);
-    return 0;
-}
-
-/* Cancels the job or flow whose id is in the path. With the parameter `hard`, a running job is
- * interrupted and then killed. The reply has two flags:
- *
- * - pending: the job has not ended yet, because a worker must still act on the cancellation.
- * - undoing: the job has registered undo functions, which roll back its work (as in a saga). */
-int jobq__api_cancel(jobq__request *request)
-{
-    const char *id = request->path_parameter;
-    jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
-    bool hard = false;
-    int outcome;
-
-    if (jobq__request_bool(request, "hard", &hard) < 0)
-        return JOBQ_EINVAL;
-    outcome = jobq_queue_cancel(request->queue, id, strlen(id), hard);
-    if (outcome < 0)
-        return outcome;
-    if (outcome == JOBQ_CANCEL_PENDING) {
-        const int rc = jobq_queue_undo_state(request->queue, id, &undo);
-
-        if (rc < 0)
-            return rc;
-    }
-
-    jobq__json_bool(request->json, "pending", outcome == JOBQ_CANCEL_PENDING);
-    jobq__json_bool(request->json, "undoing", undo != JOBQ_UNDO_STATE_NONE);
     return 0;
 }
 

@@ -8,13 +8,14 @@
 #ifndef JOBQ_SERVER_API_H
 #define JOBQ_SERVER_API_H
 
+#include <jobqueue/filter.h>
+
 #include "server/request.h"
 
-extern const jobq__route jobq__api_bulk_routes[], jobq__api_dead_routes[],
+extern const jobq__route jobq__api_action_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
-    jobq__api_job_action_routes[], jobq__api_job_list_routes[], jobq__api_name_routes[],
-    jobq__api_queue_routes[], jobq__api_schedule_routes[], jobq__api_status_routes[],
-    jobq__api_step_routes[];
+    jobq__api_job_list_routes[], jobq__api_name_routes[], jobq__api_queue_routes[],
+    jobq__api_schedule_routes[], jobq__api_status_routes[], jobq__api_step_routes[];
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */
@@ -34,8 +35,10 @@ int jobq__api_fail_bad_cursor(jobq__request *request);
 /* Takes the result `rc` of a library call. Returns it if it is an error. Otherwise writes the reply
  * {"ok": true} and returns 0. */
 int jobq__api_reply_ok(jobq__request *request, int rc);
-/* Cancels the job or flow whose id is in the request's path, and writes the reply. */
-int jobq__api_cancel(jobq__request *request);
+/* Applies an action to the job or flow whose id is in the path, and writes the reply. `edit` may be
+ * NULL. */
+int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
+                          const struct jobq_edit *edit);
 
 /* Returns the names of the JSON fields that the option hide_payloads hides, or NULL if it is
  * off. */
@@ -59,7 +62,7 @@ size_t jobq__api_message_length(const char *message);
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
 /* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
 int jobq__api_rerun(jobq__request *request);
-/* Retries the job in the path with the arguments in the body. `flags` are JOBQ_RETRY_*. */
-int jobq__api_retry_edited(jobq__request *request, unsigned flags);
+/* Retries the job in the path with the arguments in the body. */
+int jobq__api_retry_edited(jobq__request *request);
 
 #endif

@@ -173,12 +173,7 @@ static int cancel_flow(jobq__request *request)
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
 
-    if (rc < 0)
-        return rc;
-    if (status.finished_at_ms > 0)
-        return jobq__request_fail(request, 409, "conflict",
-                                  "cannot cancel flow \"%s\": it has already finished", status.id);
-    return jobq__api_cancel(request);
+    return rc < 0 ? rc : jobq__api_apply_to_id(request, JOBQ_ACTION_CANCEL, /* edit */ NULL);
 }
 
 /* Retries the flow's dead (permanently failed) jobs. */
@@ -186,8 +181,6 @@ static int retry_flow(jobq__request *request)
 {
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
-    int64_t retried;
-    int skip_code = 0; /* why the library has skipped jobs, if it has */
 
     if (rc < 0)
         return rc;
@@ -196,26 +189,13 @@ static int retry_flow(jobq__request *request)
                                   "cannot retry more than %d dead jobs of a flow at once; retry "
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
-    retried = jobq_queue_retry_dead_ids(request->queue, &request->path_parameter, 1,
-                                        /* flags */ 0, &skip_code);
-    if (retried < 0)
-        return (int)retried;
-    /* This code means that jobs were skipped because they would not run, as in a cancelled flow.
-     * jobq_queue_partial_error puts the explanation into the last error. */
-    if (skip_code == JOBQ_EINVAL) {
-        jobq_queue_partial_error(request->queue, &request->path_parameter, 1, &skip_code);
-        return jobq__request_fail(request, 409, "incomplete", "%lld retried, others skipped: %s",
-                                  (long long)retried, jobq_error_message(jobq_error_last()));
-    }
-    jobq__json_int(request->json, "affected", retried);
-    jobq__json_bool(request->json, "complete", true);
-    return 0;
+    return jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, /* edit */ NULL);
 }
 
 const jobq__route jobq__api_flow_routes[] = {
     {"GET", "/api/flows", .handle = list_flows},
     {"GET", "/api/flows/{id}", .handle = get_flow},
-    {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow},
-    {"POST", "/api/flows/{id}/retry", .handle = retry_flow},
+    {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow, .parameters = "dry_run"},
+    {"POST", "/api/flows/{id}/retry", .handle = retry_flow, .parameters = "dry_run"},
     {0},
 };

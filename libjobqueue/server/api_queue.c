@@ -141,11 +141,19 @@ static int resume_queue(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
+typedef struct {
+    int64_t at_ms;
+    bool has_stopped;
+} clear_deadline;
+
 /* A progress callback. Its nonzero result ends the deletion with JOBQ_ECALLBACK. It waits for the
  * first deleted job, so that every request makes progress. */
-static int stop_at_deadline(void *deadline_ms, int64_t deleted)
+static int stop_at_deadline(void *user_data, int64_t deleted)
 {
-    return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
+    clear_deadline *deadline = user_data;
+
+    deadline->has_stopped = deleted > 0 && jobq__api_is_past(deadline->at_ms);
+    return deadline->has_stopped;
 }
 
 /* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`.
@@ -153,14 +161,14 @@ static int stop_at_deadline(void *deadline_ms, int64_t deleted)
 static int clear_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
-    int64_t deadline_ms = jobq__api_deadline();
-    jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline_ms};
+    clear_deadline deadline = {.at_ms = jobq__api_deadline()};
+    jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline};
     int rc = jobq__request_bool(request, "without_undo", &action.without_undo);
 
     if (rc < 0)
         return rc;
     rc = jobq_queue_clear_with(request->queue, name, strlen(name), &action);
-    if (rc < 0 && rc != JOBQ_ECALLBACK)
+    if (rc < 0 && !deadline.has_stopped)
         return rc;
     jobq__json_int(request->json, "deleted", action.affected);
     jobq__json_bool(request->json, "complete", rc >= 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The HTTP handlers that rerun a finished job as a new job, or retry a job with edited arguments.
- * api_job_actions.c has their routes. New arguments are sent in the body:
+ * api_actions.c has their routes. New arguments are sent in the body:
  *
  *     {"arguments": "{\"user\": 42}"}
  */
@@ -66,8 +66,8 @@ static bool parse_edit(jobq_reader *body, jobq_edit *edit)
     return true;
 }
 
-/* Fills `input`, and returns 0 or an error code. Call finish_edit_request in either case. */
-static int load_job_and_edit(jobq__request *request, edit_input *input)
+/* Returns 0 or an error code. Call finish_edit_request in either case. */
+static int read_edit(jobq__request *request, edit_input *input)
 {
     if (request->body_length > 0) {
         input->body = jobq_reader_new();
@@ -80,8 +80,7 @@ static int load_job_and_edit(jobq__request *request, edit_input *input)
     }
     if (input->edit.json && request->server->options.hide_payloads)
         return jobq__request_fail(request, 409, "conflict", "%s", hidden_message);
-    return jobq_queue_find_recent(request->queue, request->path_parameter,
-                                  strlen(request->path_parameter), &input->job);
+    return 0;
 }
 
 /* Frees the input and passes on the operation's result `rc`. If the job does not support the
@@ -99,8 +98,11 @@ int jobq__api_rerun(jobq__request *request)
 {
     char id[JOBQ_ID_SIZE];
     edit_input input = {0};
-    int rc = load_job_and_edit(request, &input);
+    int rc = read_edit(request, &input);
 
+    if (rc == 0)
+        rc = jobq_queue_find_recent(request->queue, request->path_parameter,
+                                    strlen(request->path_parameter), &input.job);
     if (rc == 0)
         rc = jobq_queue_rerun(request->queue, input.job, &input.edit, id);
     if (rc == 0)
@@ -108,17 +110,12 @@ int jobq__api_rerun(jobq__request *request)
     return finish_edit_request(request, &input, rc);
 }
 
-int jobq__api_retry_edited(jobq__request *request, unsigned flags)
+int jobq__api_retry_edited(jobq__request *request)
 {
     edit_input input = {0};
-    int rc;
+    int rc = read_edit(request, &input);
 
-    /* A job can store the results of its parts (steps). The parameter `step` repeats it from one of
-     * them, and `fresh` from the start. `step` would keep results of the old arguments. */
-    if (jobq__request_string(request, "step"))
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "step cannot be combined with edited arguments; use fresh");
-    rc = load_job_and_edit(request, &input);
-    rc = rc < 0 ? rc : jobq_queue_retry_edited(request->queue, input.job, &input.edit, flags);
-    return jobq__api_reply_ok(request, finish_edit_request(request, &input, rc));
+    if (rc == 0)
+        rc = jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, &input.edit);
+    return finish_edit_request(request, &input, rc);
 }

@@ -256,6 +256,11 @@ final class ActionIncomplete extends QueueException
 {
     public int $affected = 0;
     public int $skipped = 0;
+    /**
+     * Why each of the first 1000 jobs was skipped, by id. "duplicate" means that another job has its unique key.
+     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'refused'>
+     */
+    public array $reasons = [];
 }
 
 /** Queue::wait() timed out before the job finished. */
@@ -1251,22 +1256,16 @@ final class Queue implements QueueInterface
      * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @param string|null $step with one id: run this step and those after it again
      * @return int the number of jobs requeued
-     * @throws \ValueError if a job in $ids would not run, or would only replay the failure of a step, after the others were retried
-     * @throws ActionIncomplete if a filter selects such jobs, after the others were retried
-     * @throws NotFound if some ids do not belong to a dead or delayed job, after the others were retried
-     * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
+     * @throws ActionIncomplete if jobs were skipped, or in a dry run would be, after the others were changed. An unknown id is skipped too.
      */
     public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
-     * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
-     * selects dead and cancelled jobs, and an id any finished job or flow.
-     *
-     * With $olderThan, the call also deletes the done jobs and flows whose retention has expired, but does not count them.
+     * Deletes jobs with their steps, logs, results and summaries, and returns their number. No failure hook runs. The arguments are as
+     * in retry(). Without $state, a filter selects dead and cancelled jobs, and an id a job in any state or a finished flow.
      *
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
-     * @throws NotFound if some ids do not belong to such a job, after the others were deleted
-     * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
+     * @throws ActionIncomplete as in retry(), for example for a running job
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function delete(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
@@ -1279,15 +1278,23 @@ final class Queue implements QueueInterface
      * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
      *
      * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
-     *     counts as one. An id that is unknown, or whose job has ended, is not counted and is no error.
+     *     counts as one.
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
-     * @param bool $dryRun only count the jobs that match the filter
+     * @param bool $dryRun only count the jobs
      * @param bool $hard also interrupt running jobs, in the same way as a timeout
-     * @throws ActionIncomplete if a filter selects jobs that a worker has reserved but may not have started, and they
-     *     remain after five seconds
+     * @throws ActionIncomplete as in retry(), for example for the id of a job that has ended
      */
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
+
+    /**
+     * Moves jobs to the queue $to, which is required, and returns their number. They keep their ids, due times and order. The other
+     * arguments are as in retry(). Without $state, a filter selects waiting jobs, and an id a waiting or dead job.
+     *
+     * @phpstan-param non-empty-list<string>|string|null $ids
+     * @throws ActionIncomplete as in retry(), for example for a member of a flow
+     */
+    public function move(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, ?string $to = null): int {}
 
     /**
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
@@ -1314,7 +1321,7 @@ final class Queue implements QueueInterface
     /**
      * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
-     * @throws ActionIncomplete if jobs remain that have pending undos, or that a worker has reserved for five seconds but may not have started
+     * @throws ActionIncomplete if jobs remain that have pending undos, or that stay locked for five seconds
      */
     public function clear(string $queue, bool $withoutUndo = false): int {}
 
@@ -1689,13 +1696,12 @@ interface QueueInterface
      * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
      *
      * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
-     *     counts as one. An id that is unknown, or whose job has ended, is not counted and is no error.
+     *     counts as one.
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
-     * @param bool $dryRun only count the jobs that match the filter
+     * @param bool $dryRun only count the jobs
      * @param bool $hard also interrupt running jobs, in the same way as a timeout
-     * @throws ActionIncomplete if a filter selects jobs that a worker has reserved but may not have started, and they
-     *     remain after five seconds
+     * @throws ActionIncomplete as in retry(), for example for the id of a job that has ended
      */
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int;
 

@@ -766,10 +766,10 @@ static void run_rounds_until_rest(const char *queue)
 static void run_application(void)
 {
     const char *cancelled = run.items[CANCELLED_FLOW].flow_id;
+    jobq_action cancel = {.kind = JOBQ_ACTION_CANCEL, .ids = &cancelled, .id_count = 1};
 
     work_for_a_second();
-    expect(jobq_queue_cancel(run.queue, cancelled, strlen(cancelled), /* hard */ false) >= 0 ||
-               run.items[CANCELLED_FLOW].is_damaged,
+    expect(jobq_queue_apply(run.queue, NULL, &cancel) == 0 || run.items[CANCELLED_FLOW].is_damaged,
            "cancelling a flow");
     for (int seconds = 0; run.damages_left > 0; seconds++) {
         work_for_a_second();

@@ -48,8 +48,11 @@ static int select_first(void *count, const jobq__ended_attempt *summary)
 static size_t delete_first(void)
 {
     size_t count = 0;
+    jobq__history_reader reader = {.store = queue->store, .queue = jobq__slice("q", 1)};
 
-    require(jobq__summaries_delete(queue->store, jobq__slice("q", 1), select_first, &count) == 0);
+    while (!reader.is_at_end)
+        require(jobq__summaries_delete_page(&reader, select_first, &count) == 0);
+    jobq__batch_free(&reader.memory);
     return count;
 }
 

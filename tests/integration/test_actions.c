@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests actions by filter on every store: their store calls, their continuation, and jobs that move
+ * Tests actions on every store: their store calls, their continuation, and jobs that move
  * meanwhile (rules F4 and F7). The test plays the worker, from within the action's store calls.
  */
 #include <jobqueue/filter.h>
@@ -10,8 +10,8 @@
 #include "../unit/core/store.h"
 #include "core/queue.h"
 #include "driver/store.h"
+#include "harness/actions.h"
 #include "harness/stores.h"
-#include "orchestration/coordinator/catch_up.h"
 #include "util/fd.h"
 
 enum { MANY = 1000, LEASE_MS = 600000 };
@@ -203,16 +203,12 @@ static void test_job_that_escapes_several_passes_is_not_missed(void **state)
     assert_int_equal(apply((jobq_filter){0}, (jobq_action){.kind = JOBQ_ACTION_CANCEL}), 1);
 }
 
-static void test_job_of_unresponsive_worker_fails_the_action(void **state)
+static void test_reserved_job_that_is_not_listed_does_not_fail_the_action(void **state)
 {
-    jobq_action action = {.kind = JOBQ_ACTION_CANCEL, .all = true};
-
     (void)state;
     push_jobs(3, NULL, 0);
     fetch_job();
-    assert_code(jobq_queue_apply(queue, NULL, &action), JOBQ_EINCOMPLETE);
-    assert_non_null(strstr(jobq_error_message(jobq_error_last()),
-                           "2 cancelled, 1 skipped: jobs are reserved by a worker"));
+    assert_int_equal(apply((jobq_filter){0}, (jobq_action){.kind = JOBQ_ACTION_CANCEL}), 2);
 }
 
 /* Rule L3. */
@@ -287,34 +283,47 @@ static void test_cancelling_takes_few_store_calls(void **state)
 /* Rule N9. */
 static void test_deleting_reads_summaries_of_its_queue_once(void **state)
 {
-    const unsigned states = JOBQ_STATE_BIT(JOBQ_DEAD) | JOBQ_STATE_BIT(JOBQ_DONE);
+    const jobq_action deletion = {.kind = JOBQ_ACTION_DELETE};
     char id[JOBQ_ID_SIZE];
 
     (void)state;
     push_jobs(MANY, NULL, 0);
     push(queue, "a", NULL, NULL, id);
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
-    assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 1);
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
+    assert_int_equal(jobq_test_count_changed(queue, id, NULL, deletion), 1);
     assert_int_equal(summary_reads, 0);
-    assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 0);
-    /* Only a job that is missing from its own queue is sought in all, as it may have been moved. */
-    assert_int_equal(summary_reads, 2);
+    assert_int_equal(jobq_test_count_changed(queue, id, NULL, deletion), 0);
+    assert_int_equal(summary_reads, 1);
     assert_int_equal(all_queue_reads, 1);
     assert_int_equal(
         apply((jobq_filter){.state = "any"}, (jobq_action){.kind = JOBQ_ACTION_DELETE}), MANY);
-    assert_int_equal(summary_reads, 3);
+    assert_int_equal(summary_reads, 2);
     assert_int_equal(all_queue_reads, 1);
 }
 
-/* ---- a chain that advances during the action ------------------------------------------------- */
+/* ---- the contract ---------------------------------------------------------------------------- */
 
-static jobq_job *first_member;
+static void test_unknown_id_is_skipped_by_every_action(void **state)
+{
+    (void)state;
+    for (int kind = JOBQ_ACTION_CANCEL; kind <= JOBQ_ACTION_MOVE; kind++) {
+        for (int dry_run = 0; dry_run < 2; dry_run++) {
+            const jobq_action action = {
+                .kind = (jobq_action_kind)kind, .to = "other", .dry_run = dry_run};
 
-static void start_chain(void)
+            assert_int_equal(jobq_test_apply(queue, "typo", action), JOBQ_SKIP_NOT_FOUND);
+            assert_error_contains("job \"typo\": it does not exist");
+        }
+    }
+}
+
+static void test_member_that_is_not_enqueued_is_not_selected(void **state)
 {
     jobq_message *members[] = {message("first", NULL, NULL), message("second", NULL, NULL)};
     jobq_flow *flow;
 
+    (void)state;
     assert_ok(jobq_flow_new(queue, JOBQ_FLOW_CHAIN, NULL, &flow));
     for (size_t i = 0; i < 2; i++) {
         assert_ok(jobq_flow_add(flow, members[i], NULL, NULL, 0));
@@ -322,59 +331,84 @@ static void start_chain(void)
     }
     assert_ok(jobq_flow_commit(flow));
     jobq_flow_free(flow);
-    assert_ok(jobq_queue_reserve(queue, &(const char *){"q"}, 1, LEASE_MS, &first_member));
-    assert_non_null(first_member);
+    assert_int_equal(apply((jobq_filter){.name = "second", .state = "any"},
+                           (jobq_action){.kind = JOBQ_ACTION_DELETE}),
+                     0);
 }
 
-static void advance_chain(void)
+static void complete(const char *name, const char *option, const char *value)
 {
-    jobq_job *job = first_member;
+    jobq_job *job;
 
-    if (!job)
-        return;
-    first_member = NULL;
+    push(queue, name, option, value, NULL);
+    job = reserve(queue);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    jobq__coordinator_catch_up(queue->store, jobq__slice_text("q"), LEASE_MS);
+    jobq__queue_flush_metrics(queue);
 }
 
-static void advance_chain_before_list(const jobq_list_params *params)
+static void test_filter_spares_other_done_job_with_the_same_id(void **state)
 {
-    (void)params;
-    advance_chain();
-}
+    const jobq_action deletion = {.kind = JOBQ_ACTION_DELETE};
 
-/* After its passes, the action reads keys to find the members that are not enqueued yet. */
-static int advance_chain_before_read(void *store, jobq_kv_read *read)
-{
-    if (lists > 0)
-        advance_chain();
-    return real->kv_read(store, read);
-}
-
-static void expect_second_member_to_be_removed(void)
-{
-    const jobq_action actions[] = {{.kind = JOBQ_ACTION_CANCEL}, {.kind = JOBQ_ACTION_DELETE}};
-
-    for (size_t i = 0; i < 2; i++) {
-        lists = 0;
-        start_chain();
-        assert_int_equal(apply((jobq_filter){.name = "second", .state = "waiting"}, actions[i]), 1);
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        complete(i == 1 ? "spared" : "listed", "id", "nightly");
+        jobq__fd_wait(/* only sleep */ -1, 2);
     }
+    assert_int_equal(apply((jobq_filter){.state = "done", .name = "listed"}, deletion), 2);
+    assert_int_equal(apply((jobq_filter){.state = "done"}, deletion), 1);
+    assert_int_equal(apply((jobq_filter){.state = "done"}, deletion), 0);
 }
 
-static void test_member_that_is_enqueued_during_the_passes_is_not_missed(void **state)
+/* ---- the deletion listener ------------------------------------------------------------------- */
+
+static void count_by_state(void *counts, const jobq_info *const *jobs, size_t count, char *problem)
 {
-    (void)state;
-    before_list = advance_chain_before_list;
-    expect_second_member_to_be_removed();
+    (void)problem;
+    for (size_t i = 0; i < count; i++)
+        ((int *)counts)[jobq_info_number(jobs[i], JOBQ_INFO_STATE)]++;
 }
 
-static void test_member_that_is_enqueued_after_the_passes_is_not_missed(void **state)
+static void test_listener_receives_each_deleted_job_once(void **state)
+{
+    int counts[JOBQ_STATES] = {0};
+
+    (void)state;
+    complete("summary", NULL, NULL);
+    complete("stored", "track", "true");
+    push_jobs(MANY, NULL, 0);
+    jobq_queue_set_deletion_listener(queue, count_by_state, counts);
+    assert_int_equal(jobq_test_cancel(queue, "1", /* hard */ false), JOBQ_JOB_CHANGED);
+    apply((jobq_filter){.state = "any"},
+          (jobq_action){.kind = JOBQ_ACTION_DELETE, .dry_run = true});
+    assert_int_equal(jobq_queue_clear(queue, "q", 1, NULL, NULL), MANY - 1);
+    assert_int_equal(jobq_test_delete_dead(queue, "1"), 1);
+    for (int expected = 2; expected >= 0; expected -= 2)
+        assert_int_equal(
+            apply((jobq_filter){.state = "any"}, (jobq_action){.kind = JOBQ_ACTION_DELETE}),
+            expected);
+    assert_int_equal(counts[JOBQ_READY], MANY - 1);
+    assert_int_equal(counts[JOBQ_DEAD], 1);
+    assert_int_equal(counts[JOBQ_DONE], 2);
+}
+
+static void report_problem(void *user_data, const jobq_info *const *jobs, size_t count,
+                           char *problem)
+{
+    (void)user_data;
+    (void)jobs;
+    snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%zu results remain", count);
+}
+
+static void test_failing_listener_stops_the_deletion(void **state)
 {
     (void)state;
-    observed.kv_read = advance_chain_before_read;
-    expect_second_member_to_be_removed();
+    push_jobs(MANY, NULL, 0);
+    jobq_queue_set_deletion_listener(queue, report_problem, NULL);
+    assert_error(jobq_queue_clear(queue, "q", 1, NULL, NULL), JOBQ_ECALLBACK,
+                 "stopped after deleting 400 jobs: 400 results remain");
+    assert_int_equal(stat(queue, JOBQ_STAT_READY), MANY - 400);
 }
 
 int main(void)
@@ -382,13 +416,16 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_job_that_is_being_blocked_is_not_missed),
         STORE_TEST(test_job_that_escapes_several_passes_is_not_missed),
-        STORE_TEST(test_job_of_unresponsive_worker_fails_the_action),
+        STORE_TEST(test_reserved_job_that_is_not_listed_does_not_fail_the_action),
         STORE_TEST(test_filter_passes_on_hard_cancellation),
         STORE_SMOKE_TEST(test_retry_keeps_push_order),
         STORE_TEST(test_cancelling_takes_few_store_calls),
         STORE_TEST(test_deleting_reads_summaries_of_its_queue_once),
-        STORE_TEST(test_member_that_is_enqueued_during_the_passes_is_not_missed),
-        STORE_TEST(test_member_that_is_enqueued_after_the_passes_is_not_missed),
+        STORE_TEST(test_unknown_id_is_skipped_by_every_action),
+        STORE_TEST(test_member_that_is_not_enqueued_is_not_selected),
+        STORE_TEST(test_filter_spares_other_done_job_with_the_same_id),
+        STORE_TEST(test_listener_receives_each_deleted_job_once),
+        STORE_TEST(test_failing_listener_stops_the_deletion),
     };
 
     return stores_run_on_all("actions", tests, sizeof(tests) / sizeof(*tests), set_up, tear_down);

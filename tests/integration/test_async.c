@@ -8,6 +8,7 @@
  */
 #include <jobqueue/sys/worker.h>
 
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -438,8 +439,8 @@ static void test_forced_cancel_affects_one_job(void **state)
     pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 3);
-    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ true)),
-                     JOBQ_CANCEL_PENDING);
+    assert_int_equal(assert_ok(jobq_test_cancel(p->queue, id, /* hard */ true)),
+                     JOBQ_JOB_REQUESTED);
     wait_until(pool_ledger_count(p, "stopped sleep") == 1);
     pool_open_gate(p); /* the outcome is stored when the child has exited */
     wait_until(strncmp(pool_job_summary(p, id), "dead", 4) == 0);

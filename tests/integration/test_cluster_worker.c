@@ -4,6 +4,7 @@
  *
  * A slot is a Redis Cluster hash slot.
  */
+#include "harness/actions.h"
 #include "harness/cluster.h"
 #include "integration/pool.h"
 
@@ -124,8 +125,7 @@ static void test_control_reaches_workers(void **state)
     pool_start(p, "processes=1");
     snprintf(id, sizeof(id), "%s", pool_push(p, "cancel_fail", UNTIL_GATE, NULL));
     wait_until(pool_ledger_count(p, "begin cancel_fail") == 1);
-    assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false),
-                     JOBQ_CANCEL_PENDING);
+    assert_int_equal(jobq_test_cancel(p->queue, id, /* hard */ false), JOBQ_JOB_REQUESTED);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
     pool_open_gate(p);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));

@@ -9,6 +9,7 @@
  *
  * client_push() returns 0 (stored), 1 (duplicate), 2 (replaced a waiting job) or an error.
  */
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/clients.h"
 
@@ -205,7 +206,7 @@ static void cancel_one(pool *p, jobq_state state)
     assert_ok(jobq_queue_jobs(p->queue, "default", 7, state, 1, NULL, &list));
     if (jobq_list_count(list) > 0) {
         id = jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL);
-        jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false);
+        jobq_test_cancel(p->queue, id, /* hard */ false);
     }
     jobq_list_free(list);
 }
@@ -217,7 +218,7 @@ static void retry_all(pool *p)
     jobq_action retry = {.kind = JOBQ_ACTION_RETRY};
     const int rc = jobq_queue_apply(p->queue, &filter, &retry);
 
-    assert_int_equal(rc, *retry.conflict_id ? JOBQ_EINCOMPLETE : 0);
+    assert_int_equal(rc, strstr(retry.skip_reason, "unique key") ? JOBQ_EINCOMPLETE : 0);
 }
 
 /* Cancels, clears, forgets and retries jobs at random. */
@@ -665,7 +666,8 @@ static void test_retention_of_the_connection_applies(void **state)
 
     pool_open_at(&other, dsn_with_options(p->dsn, "keep_dead=50"), NULL);
     client_push(p, "noop", 0, "delay=1000", cancelled);
-    assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), /* force */ false));
+    assert_in_range(jobq_test_cancel(other.queue, cancelled, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     check_retention(p->queue, cancelled, "cancelled", 50);
     client_push(p, "noop", 0, NULL, reserved);
     assert_int_equal(assert_ok(jobq_queue_reserve(other.queue, NULL, 0, 30000, &job)), 1);
@@ -730,8 +732,7 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
     runs = pool_ledger_count(p, line);
     while ((requested_ms = jobq__clock_wall_ms()) < deadline_ms + after_ms)
         usleep(500);
-    if (abort_on_error(jobq_queue_retry_dead_ids(p->queue, &id, 1,
-                                                 /* flags */ 0, NULL)) == 0) {
+    if (abort_on_error(jobq_test_retry_dead(p->queue, id)) == 0) {
         assert_true(jobq__clock_wall_ms() >= deadline_ms);
         return false;
     }

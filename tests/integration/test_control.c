@@ -3,6 +3,7 @@
  * Controlling running workers through the store: pause, restart and cancel (rules L1 to L3, H2, G3,
  * G5).
  */
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -61,7 +62,7 @@ static void resume_queue(pool *p, const char *name)
 
 static int cancel_job(pool *p, const char *id, bool force)
 {
-    return (int)assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), force));
+    return (int)assert_ok(jobq_test_cancel(p->queue, id, /* hard */ force));
 }
 
 /* Interrupts the job that is running. */
@@ -377,13 +378,12 @@ static void test_cancel_waiting_job(void **state)
 
     strcpy(ready, pool_push(p, "noop", 0, NULL));
     strcpy(delayed, pool_push(p, "noop", 0, "delay=3600"));
-    assert_int_equal(cancel_job(p, ready, /* force */ false), JOBQ_CANCELLED);
-    assert_int_equal(cancel_job(p, delayed, /* force */ true), JOBQ_CANCELLED);
+    assert_int_equal(cancel_job(p, ready, /* force */ false), JOBQ_JOB_CHANGED);
+    assert_int_equal(cancel_job(p, delayed, /* force */ true), JOBQ_JOB_CHANGED);
     assert_string_equal(state_and_reason(p, ready), "dead cancelled");
     assert_string_equal(state_and_reason(p, delayed), "dead cancelled");
     assert_string_equal(last_outcome(p, ready), "stopped");
-    assert_code(jobq_queue_cancel(p->queue, ready, strlen(ready), /* force */ false),
-                JOBQ_ENOTFOUND);
+    assert_int_equal(jobq_test_cancel(p->queue, ready, /* hard */ false), JOBQ_SKIP_NOT_FOUND);
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
@@ -403,7 +403,7 @@ static void test_cancelled_prefetched_job_never_starts(void **state)
     pool_start(p, "processes=1 prefetch=20");
     wait_until(pool_ledger_count(p, "begin sleep") == 1);
     /* On a slow machine, the worker has already requeued the job. */
-    was_reserved = cancel_job(p, id, /* force */ false) == JOBQ_CANCEL_PENDING;
+    was_reserved = cancel_job(p, id, /* force */ false) == JOBQ_JOB_REQUESTED;
     wait_until(is_cancelled(p, id));
     pool_open_gate(p);
     wait_until(pool_ledger_count(p, "end noop") == 3);
@@ -426,7 +426,7 @@ static void test_cancelled_job_may_still_succeed(void **state)
     wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2);
     /* Let the next heartbeat pass, so that only a notification can deliver the cancellation. */
     usleep(2500000);
-    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_JOB_REQUESTED);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
     assert_int_equal(pool_ledger_count(p, "end cancel_ignore"), 0);
     pool_open_gate(p);
@@ -476,9 +476,9 @@ static void test_forced_cancel_interrupts_handler(void **state)
     wait_until(pool_ledger_count(p, "begin") == 4);
     cancel_job(p, sleeping, /* force */ true);
     wait_until(is_cancelled(p, sleeping));
-    assert_int_equal(cancel_job(p, unresponsive, /* force */ true), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, ignoring, /* force */ false), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, ignoring, /* force */ true), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, unresponsive, /* force */ true), JOBQ_JOB_REQUESTED);
+    assert_int_equal(cancel_job(p, ignoring, /* force */ false), JOBQ_JOB_REQUESTED);
+    assert_int_equal(cancel_job(p, ignoring, /* force */ true), JOBQ_JOB_REQUESTED);
     wait_until(is_cancelled(p, unresponsive));
     wait_until(is_cancelled(p, ignoring));
     assert_string_equal(last_outcome(p, sleeping), "stopped");
@@ -520,7 +520,7 @@ static void test_cancel_survives_worker_crash(void **state)
     pool_start(p, "processes=1 lease=2");
     wait_until(pool_ledger_count(p, "begin unresponsive") == 1);
     pool_dispatcher(p);
-    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_JOB_REQUESTED);
     kill(-p->pid, SIGKILL);                         /* master and dispatcher at once */
     assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     pool_start(p, "processes=1 lease=2");

@@ -6,6 +6,7 @@
  */
 #include <jobqueue/sys/worker.h>
 
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -118,8 +119,7 @@ static void test_hook_runs_for_cancelled_job(void **state)
     pool *p = *state;
     const char *id = pool_push(p, "noop", 0, "delay=3600");
 
-    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false)),
-                     JOBQ_CANCELLED);
+    assert_int_equal(assert_ok(jobq_test_cancel(p->queue, id, /* hard */ false)), JOBQ_JOB_CHANGED);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "cancelled", id);
 }
@@ -347,7 +347,8 @@ static void test_hook_runs_while_queue_is_paused(void **state)
     snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
     pool_push(p, "noop", 0, NULL);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
-    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false));
+    assert_in_range(jobq_test_cancel(p->queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "hook-done") == 1);
     pool_stop(p);
@@ -367,9 +368,7 @@ static void test_hook_runs_after_manual_retry(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                         /* flags */ 0, NULL)),
-                     1);
+    assert_int_equal(assert_ok(jobq_test_retry_dead(p->queue, ids[0])), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
@@ -387,9 +386,7 @@ static void test_hook_runs_after_forget(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(assert_ok(jobq_queue_delete_ids(p->queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                                     /* dry_run */ false, NULL)),
-                     1);
+    assert_int_equal(assert_ok(jobq_test_delete_dead(p->queue, ids[0])), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);
 }
@@ -430,7 +427,8 @@ static void test_worker_without_hooks_leaves_none_pending(void **state)
     pool *p = *state;
     const char *id = pool_push(p, "noop", 0, "delay=3600");
 
-    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false));
+    assert_in_range(jobq_test_cancel(p->queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     pool_push(p, "fail", 0, "tries=1");
     p->mode = POOL_NORMAL;
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);

@@ -6,6 +6,7 @@
  * pool.h record when they begin and end.
  */
 #include "api/flows/flows.h"
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -79,7 +80,7 @@ static void test_cancelled_batch_runs_only_its_callback(void **state)
 
     create(p, JOBQ_FLOW_BATCH, 6, id);
     /* On a slow machine, one call may return before all members are cancelled. */
-    wait_until(jobq_queue_cancel(p->queue, id, strlen(id), false) != JOBQ_CANCEL_PENDING);
+    wait_until(jobq_test_cancel(p->queue, id, /* hard */ false) != JOBQ_JOB_REQUESTED);
     assert_int_equal(jobq_queue_wait_flow(p->queue, id, strlen(id), 0, &status), JOBQ_EDEAD);
     assert_true(status.skipped == 6 && status.dead == 0);
     pool_start(p, "processes=1");

@@ -6,6 +6,7 @@
  * Each test acts as the handler: it takes a job with next_job() and reports the outcome (settles
  * the job). Most tests call jobq__clock_shift(wall_ms, monotonic_ms) instead of sleeping.
  */
+#include "harness/actions.h"
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
@@ -527,21 +528,24 @@ static void test_handler_polls_for_cancellation(void **state)
     start(f);
     job = next_job(f);
     assert_false(jobq_job_is_cancelled(job));
-    assert_ok(jobq_queue_cancel(f->queue, cooperative, strlen(cooperative), /* force */ false));
+    assert_in_range(jobq_test_cancel(f->queue, cooperative, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     jobq__clock_shift(1000, 1000);
     assert_true(jobq_job_is_cancelled(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
     assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1));
     job = next_job(f);
     assert_string_equal(job_reason(f, cooperative), "cancelled");
-    assert_ok(jobq_queue_cancel(f->queue, forced, strlen(forced), /* force */ true));
+    assert_in_range(jobq_test_cancel(f->queue, forced, /* hard */ true), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* not polled yet */
     jobq__clock_shift(1000, 1000);
     assert_ok(jobq_job_extend(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* reported only once */
     assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
-    assert_ok(jobq_queue_cancel(f->queue, delayed, strlen(delayed), /* force */ false));
+    assert_in_range(jobq_test_cancel(f->queue, delayed, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(job_reason(f, forced), "cancelled");

@@ -3,6 +3,7 @@
  * End-to-end tests on every store: push a job, run a worker and check the job's stored state (rules
  * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
  */
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -230,9 +231,7 @@ static void test_retry_dead_job(void **state)
         assert_string_equal(class_name, "TestError");
         assert_string_equal(message, "it went wrong");
         jobq_info_free(info);
-        assert_int_equal(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                   /* flags */ 0, NULL),
-                         1);
+        assert_int_equal(jobq_test_retry_dead(p->queue, ids[0]), 1);
         assert_int_equal(strncmp(summarize_job(p, id), "ready - 0 0 0:", 14), 0);
         assert_int_equal(job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
     }
@@ -291,9 +290,7 @@ static void test_undecodable_job_is_buried(void **state)
         assert_memory_equal(body, "\xff\xfe", 2);
         assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
         jobq_info_free(info);
-        assert_int_equal(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                   /* flags */ 0, NULL),
-                         1);
+        assert_int_equal(jobq_test_retry_dead(p->queue, ids[0]), 1);
     }
 }
 

@@ -3,6 +3,7 @@
  * Durable steps in pools and inline workers on every store (rules S2, S4, S5, S7, S10). The
  * handlers record what they do in the ledger, a text file (pool.h).
  */
+#include "harness/actions.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -268,12 +269,11 @@ static void test_step_gets_its_tries_again_when_the_job_is_retried(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "throw", 0, "tries=2 backoff=0");
-    int result;
 
     for (int i = 1; i <= 2; i++) {
         assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
         assert_int_equal(pool_ledger_count(p, "charge"), 2 * i);
-        assert_int_equal(jobq_queue_retry_dead_ids(p->queue, &id, 1, 0, &result), 1);
+        assert_int_equal(jobq_test_retry_dead(p->queue, id), 1);
     }
     assert_true(pool_output_contains(p, ": declined"));
 }
@@ -331,7 +331,8 @@ static void test_cancelled_job_ends_at_a_checkpoint(void **state)
 
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "looping") == 1);
-    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* hard */ false));
+    assert_in_range(jobq_test_cancel(p->queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     wait_until(pool_stat(p, JOBQ_STAT_CANCELLED) == 1);
     pool_stop(p);
     assert_true(pool_output_contains(p, "Cancelled: loop"));

@@ -1,41 +1,42 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_queue_apply, which retries, cancels, deletes or moves jobs for an operator. The
- * jobs are selected either by a list of ids or by a filter (jobqueue/filter.h).
- *
- * This file decides which job states the action covers, and rejects options that contradict each
- * other. The jobs are then changed by retry.c, remove.c, delete.c or move.c.
- *
- * Sets of states are bit masks. RESERVED is the state that users call "running", a DEAD job has
- * failed for good or was cancelled, and ANY_WAITING is ready, delayed or blocked (held back by a
- * limit or pause). Three options of an action restrict the states:
- *
- * - `hard`: a cancellation interrupts a running job, instead of asking it to stop.
- * - `fresh`: a retry discards the job's steps, the stored results of parts of its handler.
- * - `step`: a retry runs the job again from the step with this name.
+ * Implements jobq_queue_apply: validates the request, decides which states it covers, and resolves
+ * the ids of flows. cancel.c, retry.c, delete.c and move.c then change the jobs.
  */
-#include <jobqueue/control.h>
-#include <jobqueue/steps.h>
 #include <string.h>
 
-#include "api/admin/delete.h"
-#include "api/admin/move.h"
-#include "api/admin/remove.h"
-#include "api/admin/retry.h"
-#include "api/admin/retry_filter.h"
+#include "api/admin/action_run.h"
+#include "api/admin/id_set.h"
+#include "api/flows/flows.h"
 #include "core/queue.h"
+#include "orchestration/cancel.h"
 #include "orchestration/coordinator/catch_up.h"
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
-#include "util/str.h"
+
+static const struct {
+    int (*apply)(jobq__action_run *run);
+    /* What the action selects if the user names no state. With ids, that is every state in which it
+     * can change a job. A dead job can be cancelled in order to run its undos. */
+    unsigned states_by_filter, states_by_id;
+} kinds[] = {
+    [JOBQ_ACTION_CANCEL] = {jobq__cancel_selected, JOBQ__ANY_WAITING,
+                            JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED | JOBQ__ONLY_DEAD},
+    [JOBQ_ACTION_RETRY] = {jobq__retry_selected, JOBQ__ONLY_DEAD,
+                           JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED},
+    [JOBQ_ACTION_DELETE] = {jobq__delete_selected, JOBQ__ONLY_DEAD, JOBQ_ANY_STATE},
+    [JOBQ_ACTION_MOVE] = {jobq__move_selected, JOBQ__ANY_WAITING,
+                          JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD},
+};
+
+static bool is_flow(const char *id)
+{
+    return id && jobq_id_is_flow(id, strlen(id));
+}
 
 /* ---- validation ------------------------------------------------------------------------------ */
-
-static bool names_specific_state(const jobq_filter *filter)
-{
-    return filter->state && strcmp(filter->state, "any") != 0;
-}
 
 /* Returns an error message unless the jobs are selected in exactly one way, by ids or by filter. */
 static const char *find_selection_error(const jobq_action *action, const jobq_filter *filter)
@@ -43,20 +44,34 @@ static const char *find_selection_error(const jobq_action *action, const jobq_fi
     const bool has_filter =
         action->all || filter->queue || filter->reason || jobq__filter_tests_jobs(filter);
 
-    if (action->ids) {
-        if (action->id_count == 0)
-            return "ids: the list is empty; omit it to select by a filter";
-        if (action->kind == JOBQ_ACTION_CANCEL && (filter->state || action->dry_run))
-            return "a cancellation by ids takes neither a state nor a dry run";
-        return has_filter ? "specify either ids or a filter, not both" : NULL;
-    }
-
-    if (action->step) /* with ids, jobq_queue_retry_from_step checks the rest of this rule */
-        return "step needs the id of one job, and excludes fresh";
-    if (has_filter || names_specific_state(filter))
+    if (action->ids && action->id_count == 0)
+        return "ids: the list is empty; omit it to select by a filter";
+    if (action->ids)
+        return has_filter || action->after ? "specify either ids or a filter, not both" : NULL;
+    if (has_filter || (filter->state && strcmp(filter->state, "any") != 0))
         return NULL;
     return "specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or "
            "the option \"all\"";
+}
+
+static int check_options(const jobq_action *action, const jobq_filter *filter)
+{
+    const bool is_one_job = action->ids && action->id_count == 1 && !is_flow(action->ids[0]);
+
+    if (action->step && (!is_one_job || action->fresh))
+        return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
+    /* The steps before `step` would keep the results of the old arguments. */
+    if (action->edit && (!is_one_job || action->step))
+        return jobq__error_set(JOBQ_EINVAL, "an edit needs the id of one job, and excludes step");
+    if (action->kind != JOBQ_ACTION_MOVE)
+        return 0;
+
+    if (!action->to)
+        return jobq__error_invalid("to", "a move needs the option \"to\", the target queue");
+    if (filter->queue && strcmp(filter->queue, action->to) == 0)
+        return jobq__error_invalid("to", "to must differ from queue, got \"%.200s\" for both",
+                                   action->to);
+    return jobq__check_queue(action->to, strlen(action->to));
 }
 
 /* Returns an error message if the action cannot apply to the selected states, otherwise NULL. */
@@ -88,45 +103,31 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
     }
 }
 
-/* Returns the bit mask of the states that the action covers if the user names none. It covers more
- * states with ids than with a filter, because the user has then chosen each job. */
 static unsigned default_states(const jobq_action *action)
 {
-    if (action->kind == JOBQ_ACTION_CANCEL)
-        return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_RESERVED : 0);
-    if (action->kind == JOBQ_ACTION_MOVE)
-        return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_DEAD : 0);
-
-    /* Retries and deletions are mainly for dead jobs. By id, a retry can also run a delayed job at
-     * once, and a deletion can also remove a done job. */
-    if (!action->ids || action->fresh || action->step)
+    if (action->edit) /* its own check names the remedy for each state */
+        return JOBQ_ANY_STATE;
+    if (action->fresh || action->step)
         return JOBQ__ONLY_DEAD;
-    if (action->kind == JOBQ_ACTION_RETRY)
-        return JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED;
-    return JOBQ__ONLY_DEAD | JOBQ__ONLY_DONE;
+    return action->ids ? kinds[action->kind].states_by_id : kinds[action->kind].states_by_filter;
 }
 
-/* An action normally selects the jobs that a listing would show. These are the exceptions. */
 static void adjust_selection(const jobq_action *action, jobq__selection *selection)
 {
     const jobq_filter *filter = &selection->filter;
 
-    /* A job that has ended cannot be cancelled, even with the state "any". */
+    /* A job that has ended needs no cancellation, and one that is due needs no retry. */
     if (action->kind == JOBQ_ACTION_CANCEL)
-        selection->states &= JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED;
-
-    /* A retry of "retrying" jobs ends their delay, so it skips those that are already due. */
+        selection->states &= action->ids ? kinds[JOBQ_ACTION_CANCEL].states_by_id
+                                         : JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED;
     if (action->kind == JOBQ_ACTION_RETRY && jobq__filter_selects_retries(filter))
         selection->states = JOBQ__ONLY_DELAYED;
 
-    /* A selection of dead jobs normally leaves out the cancelled ones, which would then never be
-     * pruned. A deletion includes them, unless the user names a state, a reason of death or a
-     * particular error (`key`). */
+    /* A deletion includes cancelled jobs by default, which would otherwise never be pruned. */
     if (action->kind == JOBQ_ACTION_DELETE && !filter->state && !filter->reason && !filter->key)
         selection->reason = 0; /* any reason */
 }
 
-/* Converts the user's filter to a selection (its parsed form), and checks it against the action. */
 static int build_selection(const jobq_filter *filter, const jobq_action *action,
                            jobq__selection *out)
 {
@@ -140,112 +141,193 @@ static int build_selection(const jobq_filter *filter, const jobq_action *action,
     error = find_selection_error(action, &out->filter);
     if (error)
         return jobq__error_set(JOBQ_EINVAL, "%s", error);
-
     error = find_state_error(action, out);
     if (error)
         return jobq__error_invalid("state", "%s, got %s", error,
                                    out->filter.state ? out->filter.state : "none");
-
-    if (action->kind == JOBQ_ACTION_MOVE)
-        return jobq__move_check_target(action->to, out->filter.queue);
-    return 0;
+    return check_options(action, &out->filter);
 }
 
-/* ---- applying -------------------------------------------------------------------------------- */
+/* ---- by id ----------------------------------------------------------------------------------- */
 
-/* Cancels each listed job. A job may end at any moment, so an id that is not found is no error. */
-static int cancel_ids(jobq_queue *queue, jobq_action *action)
+/* The ids are distinct, sorted and NUL-terminated. `context` is the run. */
+static int apply_to_jobs(void *context, const jobq_slice *ids, size_t count)
 {
-    for (size_t i = 0; i < action->id_count; i++) {
-        const char *id = action->ids[i];
-        const int rc = jobq_queue_cancel(queue, id, strlen(id), action->hard);
+    jobq__action_run *run = context;
+    int rc;
 
-        if (rc >= 0)
-            action->affected++;
-        else if (rc != JOBQ_ENOTFOUND)
-            return rc;
-    }
-    jobq__error_clear();
-    return 0;
+    if (count == 0)
+        return 0;
+    run->targets = jobq__zalloc(count * sizeof(*run->targets));
+    if (!run->targets)
+        return jobq__error_nomem();
+    run->target_count = count;
+    for (size_t i = 0; i < count; i++)
+        run->targets[i].id = ids[i].p;
+
+    rc = kinds[run->action->kind].apply(run);
+    for (size_t i = 0; i < count && rc == 0 && !run->targets_are_members; i++)
+        if (!run->targets[i].is_reported)
+            jobq__action_skip(run, (jobq_action_job){.id = ids[i].p}, JOBQ_SKIP_WRONG_STATE,
+                              "its state has just changed");
+    jobq__free(run->targets);
+    run->targets = NULL;
+    return rc;
 }
 
-static int retry_or_delete_ids(jobq_queue *queue, jobq_action *action, unsigned states)
+static jobq_action_job describe_flow(const jobq_flow_status *flow)
 {
-    const unsigned flags = jobq__retry_flags(action);
-    const unsigned deletable_states = states & ~(unsigned)JOBQ__ONLY_RESERVED;
-    int64_t count;
+    return (jobq_action_job){.id = flow->id,
+                             .name = flow->name,
+                             .queue = flow->queue,
+                             .state = jobq_flow_state_name(flow->state)};
+}
 
-    if (action->kind == JOBQ_ACTION_DELETE)
-        count = jobq__delete_ids(queue, action, deletable_states);
-    else if (action->step)
-        count = jobq_queue_retry_from_step(queue, action->ids, action->id_count, action->step,
-                                           flags, action->results);
+static int cancel_flow(jobq__action_run *run, const jobq_flow_status *flow)
+{
+    int rc = flow->finished_at_ms ? JOBQ_ENOTFOUND : JOBQ__CANCELLED;
+
+    if (!run->action->dry_run)
+        rc = jobq__flow_cancel(run->queue, flow, run->action->hard);
+    if (rc == JOBQ_ENOTFOUND)
+        jobq__action_skip(run, describe_flow(flow), JOBQ_SKIP_WRONG_STATE,
+                          "it has already finished");
+    else if (rc == JOBQ__CANCEL_PENDING)
+        jobq__action_report(run, describe_flow(flow), JOBQ_JOB_REQUESTED,
+                            "cancellation requested, its last members have yet to end");
+    else if (rc == JOBQ__CANCELLED)
+        jobq__action_report(run, describe_flow(flow), JOBQ_JOB_CHANGED, NULL);
     else
-        count =
-            jobq__retry_ids(queue, action->ids, action->id_count, states, flags, action->results);
-    if (count < 0) {
-        action->affected = 0;
-        return (int)count;
-    }
-    action->affected = count;
+        return rc;
     return 0;
+}
+
+static int apply_to_dead_members(jobq__action_run *run, const jobq_flow_status *flow)
+{
+    const unsigned states = run->selection.states;
+    const bool includes_cancelled = run->action->kind == JOBQ_ACTION_DELETE;
+    int rc;
+
+    if (!(states & JOBQ__ONLY_DEAD))
+        return 0;
+    run->selection.states = JOBQ__ONLY_DEAD;
+    run->targets_are_members = true;
+    rc = jobq__flow_each_dead(run->queue->store, jobq__slice_text(flow->queue),
+                              jobq__slice_text(flow->id), includes_cancelled, apply_to_jobs, run);
+    run->selection.states = states;
+    run->targets_are_members = false;
+    if (rc == 0 && !run->action->dry_run)
+        rc = jobq__flow_catch_up(run->queue->store, flow);
+    return rc;
+}
+
+/* The id of a flow stands for its dead jobs. A deletion also removes the flow if it has finished.
+ * The flow itself is reported only if none of its jobs is. */
+static int retry_or_delete_flow(jobq__action_run *run, const jobq_flow_status *flow)
+{
+    const jobq_action *action = run->action;
+    const int64_t affected_before = action->affected, skipped_before = action->skipped;
+    /* Workers need the placeholder of an unreadable flow in order to skip its members. */
+    const bool deletes_flow = (run->selection.states & JOBQ__ONLY_DONE) &&
+                              flow->finished_at_ms > 0 && flow->kind != JOBQ_FLOW_UNKNOWN;
+    int rc = apply_to_dead_members(run, flow);
+
+    if (rc < 0 || action->skipped > skipped_before)
+        return rc;
+    if (deletes_flow && !action->dry_run)
+        rc = jobq__count_if_failed(run->queue, jobq__flow_delete(run->queue->store, flow));
+    if (rc < 0 || action->affected > affected_before)
+        return rc;
+
+    if (deletes_flow)
+        jobq__action_report(run, describe_flow(flow), JOBQ_JOB_CHANGED, NULL);
+    else
+        jobq__action_skip(run, describe_flow(flow), JOBQ_SKIP_WRONG_STATE,
+                          flow->finished_at_ms ? "it has no failed jobs"
+                                               : "it has no failed jobs, and has not finished");
+    return 0;
+}
+
+static int apply_to_flow(jobq__action_run *run, jobq_slice id)
+{
+    jobq_flow_status flow = {0};
+    const int rc = jobq__flow_find(run->queue, id, &flow);
+
+    if (rc == JOBQ_ENOTFOUND) {
+        jobq__action_skip(run, (jobq_action_job){.id = id.p}, JOBQ_SKIP_NOT_FOUND,
+                          "it does not exist");
+        return 0;
+    }
+    if (rc < 0)
+        return rc;
+    if (run->action->kind == JOBQ_ACTION_MOVE) {
+        jobq__action_skip(run, describe_flow(&flow), JOBQ_SKIP_REFUSED,
+                          "it expects its members in their queues");
+        return 0;
+    }
+    return run->action->kind == JOBQ_ACTION_CANCEL ? cancel_flow(run, &flow)
+                                                   : retry_or_delete_flow(run, &flow);
 }
 
 static int apply_to_ids(jobq__action_run *run)
 {
-    if (run->action->kind == JOBQ_ACTION_CANCEL)
-        return cancel_ids(run->queue, run->action);
-    if (run->action->kind == JOBQ_ACTION_MOVE)
-        return jobq__move_ids(run);
-    return retry_or_delete_ids(run->queue, run->action, run->selection.states);
+    const jobq_action *action = run->action;
+    jobq__id_set jobs = {0}, flows = {0};
+    int rc = 0;
+
+    for (size_t i = 0; i < action->id_count && rc == 0; i++)
+        rc = jobq__id_set_add(is_flow(action->ids[i]) ? &flows : &jobs,
+                              jobq__slice_text(action->ids[i] ? action->ids[i] : ""));
+    jobq__id_set_sort(&jobs);
+    jobq__id_set_sort(&flows);
+    rc = rc < 0 ? rc : apply_to_jobs(run, jobs.ids, jobs.count);
+    for (size_t i = 0; i < flows.count && rc == 0; i++)
+        rc = apply_to_flow(run, flows.ids[i]);
+    jobq__id_set_free(&jobs);
+    jobq__id_set_free(&flows);
+    return rc;
 }
 
-/* Limits the action to the jobs pushed until now, so that it ends even while more are pushed. */
-static int set_cutoff_time(jobq_queue *queue, const char *queue_name, jobq_action *action)
-{
-    /* Jobs that applications have pushed in their own database transactions are enqueued with a
-     * delay. Enqueue them now, so that they come before the cutoff. */
-    int rc = jobq__deferred_apply(queue->store, jobq__slice_text(queue_name));
-
-    if (rc >= 0)
-        rc = jobq__store_now(queue->store, &action->until_ms);
-
-    /* Sleep for 1 ms, so that the jobs that the action causes, such as the callbacks of a cancelled
-     * batch, come after the cutoff. */
-    jobq__fd_wait(/* no descriptor */ -1, 1);
-    return jobq__count_if_failed(queue, rc);
-}
+/* ---- by filter ------------------------------------------------------------------------------- */
 
 static int apply_to_matches(jobq__action_run *run)
 {
     jobq_action *action = run->action;
-    int rc;
 
-    /* An action with a time limit can take several calls, which all use the first one's cutoff. */
+    /* The cutoff lets the action end even while more jobs are pushed. */
     if (action->until_ms == 0) {
-        rc = set_cutoff_time(run->queue, run->selection.filter.queue, action);
+        const int rc = jobq__store_now(run->queue->store, &action->until_ms);
+
         if (rc < 0)
-            return rc;
+            return jobq__count_if_failed(run->queue, rc);
+        /* The jobs that the action causes, such as a batch's callbacks, must come after it. */
+        jobq__fd_wait(/* only sleep */ -1, 1);
     }
     run->selection.until_ms = action->until_ms;
+    return kinds[action->kind].apply(run);
+}
 
-    if (action->kind == JOBQ_ACTION_RETRY)
-        rc = jobq__retry_matches(run);
-    else if (action->kind == JOBQ_ACTION_MOVE)
-        rc = jobq__move_matches(run);
-    else /* a cancellation or an ordinary deletion */
-        rc = jobq__remove_matches(run);
-    return rc < 0 ? rc : jobq__action_result(action);
+int jobq__action_continue(jobq_queue *queue, const jobq_filter *filter, jobq_action *action)
+{
+    jobq__action_run run = {.queue = queue, .action = action, .started_ms = jobq__clock_mono_ms()};
+    int rc = build_selection(filter, action, &run.selection);
+
+    /* A push in an application's transaction may be committed, but not yet stored as a job. */
+    if (rc == 0 && action->until_ms == 0 && (run.selection.states & JOBQ__ANY_WAITING))
+        rc = jobq__count_if_failed(
+            queue,
+            jobq__deferred_apply(queue->store, jobq__slice_text(run.selection.filter.queue)));
+    if (rc < 0)
+        return rc;
+    return action->ids ? apply_to_ids(&run) : apply_to_matches(&run);
 }
 
 int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action)
 {
-    jobq__action_run run = {.queue = queue, .action = action, .started_ms = jobq__clock_mono_ms()};
-    const int rc = build_selection(filter, action, &run.selection);
+    int rc;
 
     action->affected = action->skipped = action->scan.scanned = 0;
-    action->skip_reason[0] = action->conflict_id[0] = '\0';
-    if (rc < 0)
-        return rc;
-    return action->ids ? apply_to_ids(&run) : apply_to_matches(&run);
+    action->skip_reason[0] = '\0';
+    rc = jobq__action_continue(queue, filter, action);
+    return rc < 0 ? rc : jobq__action_result(action);
 }

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for an "action", which retries, cancels, deletes or moves the jobs that match an
- * operator's filter (action.c). They iterate over the jobs, count them, and collect the reasons why
- * some were skipped.
- *
- * An action may have a time limit, its "budget". When that is used up, the action returns a cursor,
- * with which the next call continues.
+ * Finds the jobs that an action selects, and reports what has become of them.
  */
 #include "api/admin/action_run.h"
 
+#include <jobqueue/flow.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "api/admin/history.h"
 #include "api/admin/list.h"
 #include "api/admin/scan.h"
 #include "driver/common.h"
@@ -22,22 +20,41 @@
 /* A cursor comes from the caller. This bound leaves room to add up its numbers without overflow. */
 static const int64_t max_cursor_number = INT64_MAX / 8;
 
-static int64_t remaining_ms(const jobq__action_run *run)
+static const struct {
+    const char *infinitive, *participle;
+} verbs[] = {[JOBQ_ACTION_CANCEL] = {"cancel", "cancelled"},
+             [JOBQ_ACTION_RETRY] = {"retry", "retried"},
+             [JOBQ_ACTION_DELETE] = {"delete", "deleted"},
+             [JOBQ_ACTION_MOVE] = {"move", "moved"}};
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+const char *jobq_action_outcome_name(jobq_action_outcome outcome)
 {
-    return run->action->budget_ms - (jobq__clock_mono_ms() - run->started_ms);
+    static const char *const names[] = {
+        [JOBQ_JOB_CHANGED] = "changed",      [JOBQ_JOB_REQUESTED] = "requested",
+        [JOBQ_SKIP_NOT_FOUND] = "not_found", [JOBQ_SKIP_WRONG_STATE] = "wrong_state",
+        [JOBQ_SKIP_DUPLICATE] = "duplicate", [JOBQ_SKIP_PENDING_UNDOS] = "pending_undos",
+        [JOBQ_SKIP_REFUSED] = "refused"};
+
+    return names[outcome];
 }
 
-bool jobq__action_is_out_of_time(const jobq__action_run *run)
+jobq_action_job jobq__action_job_of(const jobq_record *record)
 {
-    return run->action->budget_ms && remaining_ms(run) <= 0;
+    return (jobq_action_job){.id = record->id.p,
+                             .name = record->name.p,
+                             .queue = record->queue.p,
+                             .state = jobq_state_name((jobq_state)record->state)};
 }
 
-int jobq__action_add_affected(jobq__action_run *run, int64_t affected)
+int jobq__action_job_copy(const jobq_record *record, jobq__arena *arena, jobq_action_job *out)
 {
-    jobq_action *action = run->action;
-
-    action->affected += affected;
-    return jobq__report_progress(action->progress, action->user_data, action->affected);
+    *out = jobq__action_job_of(record);
+    out->id = jobq__arena_copy(arena, record->id.p, record->id.n);
+    out->name = jobq__arena_copy(arena, record->name.p, record->name.n);
+    out->queue = jobq__arena_copy(arena, record->queue.p, record->queue.n);
+    return out->id && out->name && out->queue ? 0 : jobq__error_nomem();
 }
 
 /* Hashes a message without its quoted parts, so that messages which differ only in a job's id count
@@ -55,7 +72,7 @@ static uint64_t hash_unquoted(const char *message)
     return hash;
 }
 
-void jobq__action_explain_skip(jobq__action_run *run, const char *message)
+static void add_skip_reason(jobq__action_run *run, const char *message)
 {
     const uint64_t cause = hash_unquoted(message);
     char *reason = run->action->skip_reason;
@@ -70,38 +87,194 @@ void jobq__action_explain_skip(jobq__action_run *run, const char *message)
     jobq__format(reason + n, JOBQ_SKIP_REASON_SIZE - n, "%s%s", n ? "; also, " : "", message);
 }
 
-void jobq__action_skip(jobq__action_run *run, const char *format, ...)
+void jobq__action_report(jobq__action_run *run, jobq_action_job job, jobq_action_outcome outcome,
+                         const char *reason)
 {
-    char message[JOBQ_SKIP_REASON_SIZE];
-    va_list args;
+    jobq__action_target *target = jobq__action_find_target(run, job.id);
+    jobq_action *action = run->action;
 
-    va_start(args, format);
-    jobq__vformat(message, sizeof(message), format, args);
-    va_end(args);
-    jobq__action_explain_skip(run, message);
-    run->action->skipped++;
+    if (target)
+        target->is_reported = true;
+    job.outcome = outcome;
+    job.reason = reason;
+    job.is_skipped = outcome != JOBQ_JOB_CHANGED && outcome != JOBQ_JOB_REQUESTED;
+    if (job.is_skipped) {
+        action->skipped++;
+        add_skip_reason(run, reason);
+    } else {
+        action->affected++;
+    }
+    if (action->on_job)
+        action->on_job(action->user_data, &job);
+}
+
+void jobq__action_skip(jobq__action_run *run, jobq_action_job job, jobq_action_outcome outcome,
+                       const char *cause)
+{
+    char reason[JOBQ_SKIP_REASON_SIZE];
+
+    jobq__format(reason, sizeof(reason), "cannot %s %s \"%.200s\": %s",
+                 verbs[run->action->kind].infinitive,
+                 jobq_id_is_flow(job.id, strlen(job.id)) ? "flow" : "job", job.id, cause);
+    jobq__action_report(run, job, outcome, reason);
+}
+
+int jobq__action_progress(const jobq__action_run *run)
+{
+    const jobq_action *action = run->action;
+
+    return jobq__report_progress(action->progress, action->user_data, action->affected);
 }
 
 int jobq__action_result(const jobq_action *action)
 {
-    static const char *const participles[] = {[JOBQ_ACTION_CANCEL] = "cancelled",
-                                              [JOBQ_ACTION_RETRY] = "retried",
-                                              [JOBQ_ACTION_DELETE] = "deleted",
-                                              [JOBQ_ACTION_MOVE] = "moved"};
+    const char *tense = action->dry_run ? "would be " : "";
 
     jobq__error_clear();
-    if (action->skipped == 0 || action->dry_run)
+    if (action->skipped == 0)
         return 0;
-    return jobq__error_set(JOBQ_EINCOMPLETE, "%lld %s, %lld skipped: %s",
-                           (long long)action->affected, participles[action->kind],
-                           (long long)action->skipped, action->skip_reason);
+    return jobq__error_set(JOBQ_EINCOMPLETE, "%lld %s%s, %lld %sskipped: %s",
+                           (long long)action->affected, tense, verbs[action->kind].participle,
+                           (long long)action->skipped, tense, action->skip_reason);
 }
 
-/* Calls `visit` for the selected jobs after `cursor`, and advances that. If `has_budget` is false,
- * this scan ignores the action's time limit. */
+/* ---- visiting jobs by id --------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__action_run *run;
+    unsigned states;
+    jobq__job_visitor *visit;
+    void *context;
+} id_scan;
+
+static int compare_id_with_target(const void *id, const void *target)
+{
+    return strcmp(id, ((const jobq__action_target *)target)->id);
+}
+
+jobq__action_target *jobq__action_find_target(const jobq__action_run *run, const char *id)
+{
+    if (!run->targets)
+        return NULL;
+    return bsearch(id, run->targets, run->target_count, sizeof(*run->targets),
+                   compare_id_with_target);
+}
+
+static bool is_missing(const jobq__action_target *target)
+{
+    return !target->is_found && !target->is_reported;
+}
+
+static bool has_missing_target(const jobq__action_run *run)
+{
+    for (size_t i = 0; i < run->target_count; i++)
+        if (is_missing(&run->targets[i]))
+            return true;
+    return false;
+}
+
+static void skip_for_state(jobq__action_run *run, const jobq_record *record)
+{
+    const jobq_action_job job = jobq__action_job_of(record);
+    char cause[64];
+
+    jobq__format(cause, sizeof(cause), "it is %s",
+                 record->state == JOBQ_RESERVED ? "running" : job.state);
+    jobq__action_skip(run, job, JOBQ_SKIP_WRONG_STATE, cause);
+}
+
+static int visit_targets_in(const id_scan *scan, const jobq_list *jobs)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < jobq_list_count(jobs) && rc == 0; i++) {
+        const jobq_info *job = jobq_list_get(jobs, i);
+        jobq__action_target *target = jobq__action_find_target(scan->run, job->record->id.p);
+
+        if (!target || !is_missing(target) || jobq__queue_is_internal(job->record->queue))
+            continue;
+        target->is_found = true;
+        if (scan->states & JOBQ_STATE_BIT(job->record->state))
+            rc = scan->visit(scan->context, job);
+        else if (!scan->run->targets_are_members)
+            skip_for_state(scan->run, job->record);
+    }
+    return rc;
+}
+
+/* Looks up one batch of targets from the index *next, which it advances. */
+static int visit_stored_targets(const id_scan *scan, size_t *next)
+{
+    const jobq__action_run *run = scan->run;
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    jobq_list *jobs = NULL;
+    size_t count = 0;
+    int rc;
+
+    for (; *next < run->target_count && count < JOBQ__ACTION_BATCH; ++*next) {
+        jobq__action_target *target = &run->targets[*next];
+
+        target->is_found = false;
+        if (!target->is_reported && jobq__check_id(target->id, strlen(target->id)) == 0)
+            ids[count++] = jobq__slice_text(target->id);
+    }
+    rc = jobq__list_by_ids(run->queue, ids, count, /* omits_large */ !run->action->edit, &jobs);
+    rc = rc < 0 ? rc : visit_targets_in(scan, jobs);
+    jobq_list_free(jobs);
+    return rc;
+}
+
+/* The history has no index, so it is read until all targets are found. */
+static int visit_summaries_of_targets(const id_scan *scan)
+{
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+    bool has_more = true;
+    int rc = 0;
+
+    while (rc == 0 && has_more && has_missing_target(scan->run)) {
+        jobq_list *page = NULL;
+
+        rc = jobq__history_list(scan->run->queue, /* all queues */ NULL, cursor,
+                                /* is_short */ false, &page);
+        rc = rc < 0 ? rc : visit_targets_in(scan, page);
+        has_more = jobq_list_next(page) != NULL;
+        if (has_more)
+            jobq__format(cursor, sizeof(cursor), "%s", jobq_list_next(page));
+        jobq_list_free(page);
+    }
+    return rc;
+}
+
+static int scan_ids(const id_scan *scan)
+{
+    jobq__action_run *run = scan->run;
+    const bool reads_history = scan->states & JOBQ__ONLY_DONE;
+    int rc = 0;
+
+    for (size_t next = 0; next < run->target_count && rc == 0;)
+        rc = visit_stored_targets(scan, &next);
+    if (rc == 0 && reads_history)
+        rc = visit_summaries_of_targets(scan);
+    if (rc < 0 || run->targets_are_members)
+        return rc;
+
+    for (size_t i = 0; i < run->target_count; i++)
+        if (is_missing(&run->targets[i]))
+            jobq__action_skip(run, (jobq_action_job){.id = run->targets[i].id}, JOBQ_SKIP_NOT_FOUND,
+                              reads_history ? "it does not exist"
+                                            : "it does not exist, or has completed");
+    return 0;
+}
+
+/* ---- visiting jobs by filter ----------------------------------------------------------------- */
+
+static int64_t remaining_ms(const jobq__action_run *run)
+{
+    return run->action->budget_ms - (jobq__clock_mono_ms() - run->started_ms);
+}
+
 int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, bool has_budget,
-                      char cursor[JOBQ_SCAN_CURSOR_SIZE],
-                      int (*visit)(void *context, const jobq_info *job), void *context)
+                      char cursor[JOBQ_SCAN_CURSOR_SIZE], jobq__job_visitor *visit, void *context)
 {
     const int64_t left_ms = remaining_ms(run);
     jobq_scan_options options = {.after = *cursor ? cursor : NULL, .omits_payloads = true};
@@ -109,6 +282,9 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
     const jobq_info *job;
     jobq_scan *scan;
     int rc, scan_rc;
+
+    if (run->targets)
+        return scan_ids(&(id_scan){run, selection->states, visit, context});
 
     if (has_budget && run->action->budget_ms)
         options.budget_ms = left_ms > 0 ? left_ms : 1; /* 0 would mean no limit */
@@ -130,8 +306,13 @@ int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, b
     return rc < 0 ? rc : scan_rc;
 }
 
-/* Writes the cursor for the next call. The numbers 3 and 40 and the string "abc" give
- * "3.40.abc". */
+/* ---- continuing in the next call ------------------------------------------------------------- */
+
+bool jobq__action_is_out_of_time(const jobq__action_run *run)
+{
+    return !run->targets && run->action->budget_ms && remaining_ms(run) <= 0;
+}
+
 void jobq__action_save_cursor(jobq__action_run *run, int64_t *const *numbers, size_t count,
                               const char *string)
 {
@@ -145,8 +326,6 @@ void jobq__action_save_cursor(jobq__action_run *run, int64_t *const *numbers, si
     jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%s", string);
 }
 
-/* Parses the cursor that the caller has passed, if any, and clears the one that will be
- * returned. */
 int jobq__action_restore_cursor(const jobq__action_run *run, int64_t *const *numbers, size_t count,
                                 char string_out[JOBQ_SCAN_CURSOR_SIZE])
 {

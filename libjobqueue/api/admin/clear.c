@@ -5,7 +5,8 @@
  *
  * 1. The store deletes most jobs in bulk, page by page. It may leave jobs that another transaction
  *    has locked, that a worker has prefetched, or that have stored data which must be examined.
- * 2. An ordinary deletion by filter handles those one by one.
+ * 2. An ordinary deletion by filter handles those. It handles all jobs if a deletion listener must
+ *    be told of them.
  *
  * Step 2 skips a job that may still have to run an "undo", such as the refund of a charge that it
  * has made. The option `without_undo` deletes such jobs too.
@@ -46,32 +47,14 @@ static int delete_in_bulk(jobq_queue *queue, jobq_slice name, jobq_action *actio
     return rc;
 }
 
-/* Forwards the progress of delete_remaining to the user, adding the jobs deleted in bulk. */
-static int report_total(void *user_data, int64_t affected)
-{
-    const jobq_action *action = user_data;
-
-    return action->progress ? action->progress(action->user_data, action->affected + affected) : 0;
-}
-
 /* Step 2. */
 static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
     char queue_name[JOBQ__QUEUE_SIZE];
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue_name, .state = "waiting"};
-    jobq_action rest = {.kind = JOBQ_ACTION_DELETE,
-                        .until_ms = action->until_ms,
-                        .without_undo = action->without_undo,
-                        .progress = report_total,
-                        .user_data = action};
-    int rc;
 
     jobq__format(queue_name, sizeof(queue_name), "%.*s", (int)name.n, (const char *)name.p);
-    rc = jobq_queue_apply(queue, &filter, &rest);
-    action->affected += rest.affected;
-    action->skipped = rest.skipped;
-    memcpy(action->skip_reason, rest.skip_reason, sizeof(rest.skip_reason));
-    return rc == JOBQ_EINCOMPLETE ? 0 : rc; /* the caller reports the skipped jobs */
+    return jobq__action_continue(queue, &filter, action);
 }
 
 int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_action *action)
@@ -82,7 +65,8 @@ int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_ac
     jobq__error_clear();
     action->kind = JOBQ_ACTION_DELETE;
     rc = jobq__check_queue(name, n);
-    rc = rc < 0 ? rc : delete_in_bulk(queue, queue_name, action);
+    if (rc == 0 && !queue->deletion_listener)
+        rc = delete_in_bulk(queue, queue_name, action);
     rc = rc < 0 ? rc : delete_remaining(queue, queue_name, action);
 
     /* Workers set aside the queue's timers and events that they cannot decode. Delete those too. */

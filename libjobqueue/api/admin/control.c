@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the operator's commands to pause and resume jobs, restart workers, and cancel a job
+ * Implements the operator's commands to pause and resume jobs, and to restart workers
  * (jobqueue/control.h). Each is one atomic store operation, except for a restart of selected
  * workers, which can safely be repeated after an interruption.
  *
@@ -14,16 +14,10 @@
 #include "api/admin/copy.h"
 #include "api/admin/list.h"
 #include "api/admin/restarts.h"
-#include "api/flows/flows.h"
 #include "api/limits/pause.h"
 #include "core/pauses.h"
 #include "core/queue.h"
-#include "orchestration/cancel.h"
-#include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/withdraw.h"
 #include "util/error.h"
-
-/* ---- pause, resume, restart ------------------------------------------------------------------ */
 
 /* Sends a request to the store, which answers in `control`, for example with the current pauses.
  * The answer's memory belongs to the handle, and is reused by the next call. */
@@ -218,52 +212,4 @@ jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
     if (send_control(queue, &control) < 0)
         return (jobq_restart_mark){-1, -1};
     return (jobq_restart_mark){control.generation, control.control_version};
-}
-
-/* ---- cancel ---------------------------------------------------------------------------------- */
-
-static int fail_not_found(const char *id, size_t n)
-{
-    return jobq__error_set_subject(JOBQ_ENOTFOUND, id, n,
-                                   "no waiting or running job has the id \"%.*s\"",
-                                   (int)(n < 128 ? n : 128), id);
-}
-
-/* Passes a job's cancellation on to related jobs: the child jobs that its handler was waiting for
- * are cancelled, and the chain, batch or graph to which it belongs learns of its end. Both changes
- * are stored as events, which a worker normally processes. They are processed here, because the
- * queue may have no worker. */
-static void propagate_cancellation(jobq__store *store, const jobq__cancelled_job *job,
-                                   jobq_slice id, bool hard)
-{
-    const bool had_children = jobq__withdraw_all_calls(store, job, id, hard);
-    const bool belongs_to_flow = job->is_journaled;
-
-    if (had_children || belongs_to_flow)
-        jobq__coordinator_catch_up(store, jobq__slice_text(job->queue), JOBQ__CATCH_UP_MS);
-}
-
-/* With `hard`, a running handler is interrupted instead of only being asked to stop. */
-int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
-{
-    const jobq_slice all_queues = jobq__slice(NULL, 0);
-    jobq__cancelled_job job;
-    int rc;
-
-    jobq__error_clear();
-    if (jobq_id_is_flow(id, n)) /* a whole chain, batch or graph */
-        return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
-    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
-        return fail_not_found(id ? id : "", id ? n : 0);
-
-    /* A push in an application's database transaction may have been deferred: it is committed, but
-     * the job is not in its queue yet. Complete such pushes first, so that the job can be found. */
-    rc = jobq__deferred_apply(queue->store, all_queues);
-    if (rc < 0)
-        return jobq__count_if_failed(queue, rc);
-    rc = jobq__cancel_job(queue->store, all_queues, jobq__slice(id, n), hard,
-                          queue->conf->s.keep_dead_ms, &job);
-    if (rc >= 0)
-        propagate_cancellation(queue->store, &job, jobq__slice(id, n), hard);
-    return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
 }

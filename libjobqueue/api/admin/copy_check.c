@@ -129,7 +129,7 @@ static int check_no_new_jobs_in_page(jobq_batch *page, void *context)
             return jobq__error_set(JOBQ_EINVAL,
                                    "cannot copy to %s: job %.*s was pushed to it after an earlier "
                                    "copy began; move that job to the source with \"show --raw "
-                                   "--json\", \"push --raw\" and \"forget --state=waiting\"",
+                                   "--json\", \"push --raw\" and \"delete --state=waiting\"",
                                    earlier->target->masked_dsn, (int)job->id.n,
                                    (const char *)job->id.p);
     }

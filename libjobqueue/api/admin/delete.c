@@ -1,207 +1,350 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes jobs by id ("jobqueue forget ID..."). Each job is deleted atomically, so an interrupted
- * call can safely be repeated. jobq__delete_ids takes these steps:
+ * Deletes the selected jobs, many per store call, and passes each batch to the deletion listener.
  *
- * 1. Set aside repeated ids, and those that name a flow (a chain, batch or graph).
- * 2. Delete the waiting and dead jobs (delete_checked.h).
- * 3. Look for the remaining ids among the done jobs and in their history (delete_done.h).
- * 4. Delete the dead jobs of each flow, and collect the results in the caller's order.
- *
- * `states` is a bit mask of the job states that may be deleted. A job is kept if it has a pending
- * undo, a compensation such as a refund. Its result is then JOBQ_EINCOMPLETE.
+ * A done job may be stored, may have a summary in the history, or both. The history has no index,
+ * so the summaries of all batches are deleted together at the end.
  */
-#include "api/admin/delete.h"
+#include <string.h>
 
-#include <stdlib.h>
-
-#include "api/admin/delete_checked.h"
-#include "api/admin/delete_done.h"
-#include "api/admin/filter.h"
-#include "api/flows/flows.h"
-#include "orchestration/coordinator/catch_up.h"
+#include "api/admin/id_set.h"
+#include "api/admin/list.h"
+#include "api/admin/passes.h"
+#include "core/history.h"
+#include "orchestration/steps/undos.h"
+#include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
 
-/* One of the caller's ids. */
-typedef struct {
-    jobq_slice id;
-    enum { IS_JOB, IS_FLOW, IS_DUPLICATE } kind;
-} deletion_target;
+enum {
+    BATCH_BYTES = 4 << 20,     /* of payloads, which are read for the listener */
+    MAX_SUMMARY_KEYS = 100000, /* bounds the memory */
+    SUMMARY_KEY_SIZE = JOBQ_ID_SIZE + 24
+};
 
 typedef struct {
-    deletion_target *targets; /* in the caller's order */
-    jobq_update_params jobs;  /* the ids and results of the IS_JOB targets, in the same order */
-    jobq_batch memory;
-} classified_ids;
+    jobq_action_job job;
+    unsigned states; /* in which it may be deleted: the selected waiting ones, dead or done */
+    bool is_plain;   /* it has no attachments, and is in no flow */
+    int64_t fence, enqueued_at_ms;
+    int64_t summary_at_ms;   /* 0 unless the scan has found it as a summary */
+    const jobq_info *stored; /* the whole job, if load_stored has found it */
+    bool has_result;
+    int result;
+} deletion_item;
 
-/* Orders by id. Equal ids keep the caller's order. */
-static int compare_targets(const void *left, const void *right)
+typedef struct {
+    jobq__action_run *run;
+    jobq__passes passes;
+
+    /* The current batch: */
+    deletion_item items[JOBQ__ACTION_BATCH];
+    size_t count, bytes;
+    bool has_summaries;
+    jobq__arena arena;
+
+    /* The summaries to delete, and the part of the history that contains them: */
+    jobq__id_set summary_keys;
+    int64_t from_ms, before_ms;
+
+    char problem[JOBQ_SKIP_REASON_SIZE]; /* from the listener */
+} deletion;
+
+/* ---- summaries ------------------------------------------------------------------------------- */
+
+/* An application may use one id again and again. A filter then selects only some of these jobs,
+ * which the times of their pushes tell apart, whereas the id selects all of them. */
+static jobq_slice summary_key(const deletion *d, jobq_slice id, int64_t enqueued_at_ms,
+                              char out[SUMMARY_KEY_SIZE])
 {
-    const deletion_target *a = *(deletion_target *const *)left,
-                          *b = *(deletion_target *const *)right;
-    const int order = jobq__slice_compare(a->id, b->id);
-
-    return order ? order : (a > b) - (a < b);
+    jobq__format(out, SUMMARY_KEY_SIZE, "%.*s %lld", (int)id.n, (const char *)id.p,
+                 d->run->targets ? 0 : (long long)enqueued_at_ms);
+    return jobq__slice_text(out);
 }
 
-static int mark_duplicates(deletion_target *targets, size_t count, jobq_batch *memory)
+static int note_summary(deletion *d, const deletion_item *item)
 {
-    deletion_target **sorted = jobq_batch_alloc(memory, count * sizeof(deletion_target *));
+    const bool knows_time = item->summary_at_ms && !d->run->targets;
+    const int64_t from_ms = knows_time ? item->summary_at_ms : 0;
+    const int64_t before_ms = knows_time ? item->summary_at_ms + 1 : INT64_MAX;
+    char key[SUMMARY_KEY_SIZE];
 
-    if (!sorted)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < count; i++)
-        sorted[i] = &targets[i];
-    qsort(sorted, count, sizeof(deletion_target *), compare_targets);
-    for (size_t i = 1; i < count; i++)
-        if (jobq__slice_equal(sorted[i]->id, sorted[i - 1]->id))
-            sorted[i]->kind = IS_DUPLICATE;
-    return 0;
+    if (d->summary_keys.count == 0 || from_ms < d->from_ms)
+        d->from_ms = from_ms;
+    if (d->summary_keys.count == 0 || before_ms > d->before_ms)
+        d->before_ms = before_ms;
+    return jobq__id_set_add(&d->summary_keys, summary_key(d, jobq__slice_text(item->job.id),
+                                                          item->enqueued_at_ms, key));
 }
 
-/* Step 1. `out` must be zeroed. */
-static int classify_ids(const jobq_action *action, unsigned states, classified_ids *out)
+static int is_noted_summary(void *context, const jobq__ended_attempt *summary)
 {
-    const size_t count = action->id_count;
-    deletion_target *targets = jobq_batch_alloc(&out->memory, count * sizeof(*targets));
-    jobq_slice *job_ids = jobq_batch_alloc(&out->memory, count * sizeof(*job_ids));
-    int *results = jobq_batch_alloc(&out->memory, count * sizeof(*results));
+    deletion *d = context;
+    char key[SUMMARY_KEY_SIZE];
 
-    if (!targets || !job_ids || !results)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < count; i++) {
-        const jobq_slice id = jobq__slice_text(action->ids[i] ? action->ids[i] : "");
+    return jobq__id_set_has(&d->summary_keys,
+                            summary_key(d, summary->id, summary->enqueued_at_ms, key));
+}
 
-        targets[i] = (deletion_target){id, jobq_id_is_flow(id.p, id.n) ? IS_FLOW : IS_JOB};
+static int delete_noted_summaries(deletion *d)
+{
+    jobq__history_reader reader = {.store = d->run->queue->store,
+                                   .queue = jobq__slice_text(d->run->selection.filter.queue),
+                                   .from_ms = d->from_ms,
+                                   .before_ms = d->before_ms};
+    int rc = 0;
+
+    while (rc == 0 && d->summary_keys.count > 0 && !reader.is_at_end)
+        rc = jobq__summaries_delete_page(&reader, is_noted_summary, d);
+    jobq__batch_free(&reader.memory);
+    jobq__id_set_free(&d->summary_keys);
+    return jobq__count_if_failed(d->run->queue, rc);
+}
+
+/* ---- one batch ------------------------------------------------------------------------------- */
+
+static deletion_item *find_item(deletion *d, const char *id)
+{
+    for (size_t i = 0; i < d->count; i++)
+        if (strcmp(d->items[i].job.id, id) == 0)
+            return &d->items[i];
+    return NULL;
+}
+
+/* Reads the batch's jobs into *jobs_out. The listener needs their payloads, and a summary does not
+ * tell whether its job is stored too. */
+static int load_stored(deletion *d, jobq_list **jobs_out)
+{
+    jobq_queue *queue = d->run->queue;
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    int rc;
+
+    for (size_t i = 0; i < d->count; i++)
+        ids[i] = jobq__slice_text(d->items[i].job.id);
+    rc = jobq__list_by_ids(queue, ids, d->count, /* omits_large */ !queue->deletion_listener,
+                           jobs_out);
+    for (size_t i = 0; i < jobq_list_count(*jobs_out); i++) {
+        const jobq_info *job = jobq_list_get(*jobs_out, i);
+        deletion_item *item = find_item(d, job->record->id.p);
+
+        if (item && (!item->summary_at_ms || job->record->enqueued_at_ms == item->enqueued_at_ms))
+            item->stored = job;
     }
-    if (mark_duplicates(targets, count, &out->memory) < 0)
-        return JOBQ_ENOMEM;
-
-    out->targets = targets;
-    out->jobs = (jobq_update_params){.action = JOBQ_UPDATE_DELETE,
-                                     .states = states,
-                                     .ids = job_ids,
-                                     .results = results,
-                                     .dry_run = action->dry_run};
-    for (size_t i = 0; i < count; i++)
-        if (targets[i].kind == IS_JOB)
-            job_ids[out->jobs.count++] = targets[i].id;
-    return 0;
-}
-
-typedef struct {
-    jobq__store *store;
-    bool without_undo;
-    char kept_id[JOBQ_ID_SIZE]; /* a member with pending undos, or "" */
-} flow_deletion;
-
-/* Deletes one page of a flow's jobs for jobq__flow_update, and fills page->results. */
-static int delete_members(void *context, jobq_update_params *page)
-{
-    flow_deletion *flow = context;
-    const int rc = jobq__delete_checked(flow->store, page, flow->without_undo);
-
-    for (size_t i = 0; i < page->count && rc == 0; i++)
-        if (page->results[i] == JOBQ_EINCOMPLETE)
-            jobq__format(flow->kept_id, sizeof(flow->kept_id), "%.*s", (int)page->ids[i].n,
-                         (const char *)page->ids[i].p);
+    for (deletion_item *item = d->items; item < d->items + d->count; item++) {
+        item->has_result = !item->stored;
+        item->result = JOBQ_ENOTFOUND;
+    }
     return rc;
 }
 
-/* Returns the number of affected jobs or an error code. *result_out is the result for this id. */
-static int64_t delete_flow(jobq_queue *queue, const jobq_action *action, unsigned states,
-                           jobq_slice id, int *result_out)
+/* Deletes `first`, and the later items that can share its store call.
+ *
+ * A job that has run since it was checked may have new undos. The store therefore keeps a plain job
+ * that has gained attachments, and any other job whose fence has changed. */
+static int delete_similar(deletion *d, deletion_item *first)
 {
-    const jobq_update_params update = {
-        .action = JOBQ_UPDATE_DELETE, .states = states, .dry_run = action->dry_run};
-    flow_deletion flow = {.store = queue->store, .without_undo = action->without_undo};
-    const int64_t affected = jobq__flow_update(queue, id, update, delete_members, &flow);
+    deletion_item *sent[JOBQ__ACTION_BATCH];
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    int64_t fences[JOBQ__ACTION_BATCH];
+    int results[JOBQ__ACTION_BATCH], rc;
+    const bool can_gain_undos = first->states != JOBQ__ONLY_DONE && !d->run->action->without_undo;
+    jobq_update_params update = {.action = JOBQ_UPDATE_DELETE,
+                                 .states = first->states,
+                                 .only_plain = can_gain_undos && first->is_plain,
+                                 .fences = can_gain_undos && !first->is_plain ? fences : NULL,
+                                 .ids = ids,
+                                 .results = results};
 
-    if (*flow.kept_id)
-        *result_out = JOBQ_EINCOMPLETE;
-    else
-        *result_out = affected > 0 ? 0 : JOBQ_ENOTFOUND;
-    return affected;
-}
-
-/* Finds a job with pending undos, by a dry run of the flow's deletion. Writes the flow's own id if
- * there is none. */
-void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_out[JOBQ_ID_SIZE])
-{
-    const jobq_update_params update = {
-        .action = JOBQ_UPDATE_DELETE, .states = JOBQ__ONLY_DEAD, .dry_run = true};
-    flow_deletion search = {.store = queue->store};
-
-    jobq__flow_update(queue, jobq__slice_text(flow), update, delete_members, &search);
-    jobq__format(id_out, JOBQ_ID_SIZE, "%s", *search.kept_id ? search.kept_id : flow);
-}
-
-/* Step 4. Returns the number of affected jobs or an error code. */
-static int64_t delete_flows_and_collect_results(jobq_queue *queue, const jobq_action *action,
-                                                unsigned states, const classified_ids *classified)
-{
-    size_t next_job = 0;
-    int64_t total = 0;
-
-    for (size_t i = 0; i < action->id_count; i++) {
-        int64_t affected = 0;
-        int result = 0; /* a repeated id succeeds, but is not counted */
-
-        if (classified->targets[i].kind == IS_JOB) {
-            result = classified->jobs.results[next_job++];
-            affected = result == 0 ? 1 : 0;
-        } else if (classified->targets[i].kind == IS_FLOW) {
-            affected = delete_flow(queue, action, states, classified->targets[i].id, &result);
-        }
-        if (affected < 0)
-            return affected;
-        total += affected;
-        if (action->results)
-            action->results[i] = result;
+    for (deletion_item *item = first; item < d->items + d->count; item++) {
+        if (item->has_result || item->states != first->states || item->is_plain != first->is_plain)
+            continue;
+        ids[update.count] = jobq__slice_text(item->job.id);
+        fences[update.count] = item->fence;
+        sent[update.count++] = item;
     }
-    jobq__error_clear();
-    return total;
+    rc = jobq__store_update_jobs(d->run->queue->store, &update);
+    for (size_t i = 0; i < update.count && rc == 0; i++) {
+        sent[i]->has_result = true;
+        sent[i]->result = results[i];
+    }
+    return jobq__count_if_failed(d->run->queue, rc);
 }
 
-int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states)
+static bool is_deleted(const deletion_item *item)
 {
-    classified_ids classified = {0};
-    int rc = classify_ids(action, states & ~(unsigned)JOBQ__ONLY_DONE, &classified);
-    int64_t total;
-
-    /* A job that was pushed in an application's database transaction may not be enqueued yet.
-     * Enqueue such jobs first, so that they can be found. None of them can be dead. */
-    if (rc == 0 && states != JOBQ__ONLY_DEAD)
-        rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
-    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &classified.jobs, action->without_undo);
-    if (rc == 0 && states & JOBQ__ONLY_DONE)
-        rc = jobq__delete_done(queue->store, &classified.jobs);
-    total = rc < 0 ? jobq__count_if_failed(queue, rc)
-                   : delete_flows_and_collect_results(queue, action, states, &classified);
-    jobq__batch_free(&classified.memory);
-    return total;
+    return item->result == 0 || item->summary_at_ms;
 }
 
-/* A cheaper jobq__delete_ids, for jobs that the caller has just read from the store. It deletes
- * done jobs together with the others, and does not search their history. */
-int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states)
+static int report_result(deletion *d, const deletion_item *item)
 {
-    classified_ids classified = {0};
-    int rc = classify_ids(action, states, &classified);
-    int64_t total;
+    /* Someone else has deleted or retried it, so the filter no longer lists it. */
+    const bool is_gone =
+        item->result == JOBQ_ENOTFOUND && !(item->states & JOBQ__ANY_WAITING) && !d->run->targets;
 
-    rc = rc < 0 ? rc : jobq__delete_checked(queue->store, &classified.jobs, action->without_undo);
-    total = rc < 0 ? jobq__count_if_failed(queue, rc)
-                   : delete_flows_and_collect_results(queue, action, states, &classified);
-    jobq__batch_free(&classified.memory);
-    return total;
+    if (!is_deleted(item)) {
+        if (!is_gone)
+            jobq__pass_postpone(&d->passes, item->job);
+        return 0;
+    }
+    jobq__action_report(d->run, item->job, JOBQ_JOB_CHANGED, NULL);
+    return item->states == JOBQ__ONLY_DONE && !d->run->action->dry_run ? note_summary(d, item) : 0;
 }
 
-int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
-                              bool dry_run, int *results)
+static jobq_info *describe_summary(const jobq_action_job *job)
 {
-    const jobq_action action = {.ids = ids, .id_count = n, .results = results, .dry_run = dry_run};
+    const jobq_push names = {.id = jobq__slice_text(job->id),
+                             .queue = jobq__slice_text(job->queue),
+                             .name = jobq__slice_text(job->name)};
 
-    return jobq__delete_ids(queue, &action, states);
+    return jobq__info_from_push(&names, JOBQ_DONE);
+}
+
+static int call_listener(deletion *d)
+{
+    const jobq_queue *queue = d->run->queue;
+    const jobq_info *jobs[JOBQ__ACTION_BATCH];
+    jobq_info *summaries[JOBQ__ACTION_BATCH];
+    size_t count = 0;
+    int rc = 0;
+
+    for (const deletion_item *item = d->items; item < d->items + d->count; item++) {
+        if (!is_deleted(item))
+            continue;
+        summaries[count] = item->stored ? NULL : describe_summary(&item->job);
+        jobs[count] = item->stored ? item->stored : summaries[count];
+        if (!jobs[count++])
+            rc = JOBQ_ENOMEM;
+    }
+    if (rc == 0 && count > 0)
+        queue->deletion_listener(queue->deletion_listener_data, jobs, count, d->problem);
+    for (size_t i = 0; i < count; i++)
+        jobq_info_free(summaries[i]);
+    return *d->problem ? JOBQ_ECALLBACK : rc;
+}
+
+static int delete_batch(deletion *d, jobq_list **stored_out)
+{
+    int rc = 0;
+
+    if (d->has_summaries || d->run->queue->deletion_listener)
+        rc = load_stored(d, stored_out);
+    for (size_t i = 0; i < d->count && rc == 0; i++)
+        if (!d->items[i].has_result)
+            rc = delete_similar(d, &d->items[i]);
+    return rc;
+}
+
+static int flush_batch(void *context)
+{
+    deletion *d = context;
+    const bool is_dry_run = d->run->action->dry_run;
+    jobq_list *stored = NULL;
+    int rc;
+
+    if (d->count == 0)
+        return 0;
+    rc = is_dry_run ? 0 : delete_batch(d, &stored);
+    for (size_t i = 0; i < d->count && rc == 0; i++)
+        rc = report_result(d, &d->items[i]);
+    if (rc == 0 && !is_dry_run && d->run->queue->deletion_listener)
+        rc = call_listener(d);
+    if (rc == 0 && d->summary_keys.count >= MAX_SUMMARY_KEYS)
+        rc = delete_noted_summaries(d);
+
+    jobq_list_free(stored);
+    d->count = d->bytes = 0;
+    d->has_summaries = false;
+    jobq__arena_reset(&d->arena);
+    return rc < 0 ? rc : jobq__action_progress(d->run);
+}
+
+/* ---- choosing jobs --------------------------------------------------------------------------- */
+
+static int add_to_batch(deletion *d, const jobq_record *job)
+{
+    const unsigned state = JOBQ_STATE_BIT(job->state);
+    deletion_item *item = &d->items[d->count++];
+    int rc;
+
+    *item = (deletion_item){
+        .states = state & JOBQ__ANY_WAITING ? d->run->selection.states & JOBQ__ANY_WAITING : state,
+        .is_plain = !job->has_attachments && !job->journaled,
+        .fence = job->fence,
+        .enqueued_at_ms = job->enqueued_at_ms,
+        .summary_at_ms = job->summary_at_ms};
+    d->has_summaries |= job->summary_at_ms != 0;
+    d->bytes += job->body.n + job->omitted_bytes;
+    rc = jobq__action_job_copy(job, &d->arena, &item->job);
+    if (rc == 0 && (d->count == JOBQ__ACTION_BATCH || d->bytes >= BATCH_BYTES))
+        rc = flush_batch(d);
+    return rc;
+}
+
+static int visit_reserved(deletion *d, const jobq_record *job)
+{
+    if (d->run->selection.states & JOBQ__ONLY_RESERVED)
+        jobq__pass_skip(&d->passes, jobq__action_job_of(job), JOBQ_SKIP_WRONG_STATE,
+                        "it is running; cancel it, or repeat this when it has ended");
+    return d->run->targets ? 0 : jobq__pass_await_unless_started(&d->passes, job);
+}
+
+static int visit_waiting_or_dead(deletion *d, const jobq_record *job)
+{
+    jobq_batch attachments = {0};
+    jobq__undos undos = {0};
+    int rc = 0;
+
+    if (!d->run->action->without_undo)
+        rc = jobq__undos_read(d->run->queue->store, job, &attachments, &undos);
+    jobq__batch_free(&attachments);
+    if (rc < 0)
+        return jobq__count_if_failed(d->run->queue, rc);
+    if (undos.pending > 0) {
+        jobq__pass_skip(&d->passes, jobq__action_job_of(job), JOBQ_SKIP_PENDING_UNDOS,
+                        "it has pending undos; undo it with \"jobqueue cancel ID\", or keep its "
+                        "effects with \"jobqueue delete ID --without-undo\"");
+        return 0;
+    }
+    if (!d->run->action->dry_run)
+        jobq__pass_detach(&d->passes, job);
+    return add_to_batch(d, job);
+}
+
+static int visit_job(void *context, const jobq_info *info)
+{
+    deletion *d = context;
+    const jobq_record *job = info->record;
+    const bool has_same_id = find_item(d, job->id.p) != NULL;
+
+    if (job->state == JOBQ_DONE) { /* its id may have been reused, but a batch has distinct ids */
+        const int rc = has_same_id ? flush_batch(d) : 0;
+
+        return rc < 0 ? rc : add_to_batch(d, job);
+    }
+    if (has_same_id) /* a job that moves can be listed twice */
+        return 0;
+    return job->state == JOBQ_RESERVED ? visit_reserved(d, job) : visit_waiting_or_dead(d, job);
+}
+
+int jobq__delete_selected(jobq__action_run *run)
+{
+    deletion *d = jobq__zalloc(sizeof(*d));
+    int rc;
+
+    if (!d)
+        return jobq__error_nomem();
+    d->run = d->passes.run = run;
+    /* The sizes of the payloads bound a batch for the listener. */
+    run->selection.needs_only_ids = run->action->dry_run || !run->queue->deletion_listener;
+    rc = jobq__passes_run(&d->passes, visit_job, flush_batch, d);
+    if (rc == 0 || *d->problem)
+        rc = delete_noted_summaries(d);
+    if (*d->problem)
+        rc = jobq__error_set(
+            JOBQ_ECALLBACK, "stopped after deleting %lld job%s: %s; repeat this for any others",
+            (long long)run->action->affected, jobq__plural(run->action->affected), d->problem);
+    jobq__id_set_free(&d->summary_keys);
+    jobq__arena_free(&d->arena);
+    jobq__free(d);
+    return rc;
 }

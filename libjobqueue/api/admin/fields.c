@@ -623,3 +623,13 @@ void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *
     jobq__emit_string(v, "text", finding->text);
     jobq__emit_string(v, "advice", finding->advice);
 }
+
+void jobq_action_job_fields(const jobq_action_job *job, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "id", job->id);
+    jobq__emit_string(v, "name", job->name);
+    jobq__emit_string(v, "queue", job->queue);
+    jobq__emit_string(v, "state", job->state);
+    jobq__emit_string(v, "outcome", jobq_action_outcome_name(job->outcome));
+    jobq__emit_string(v, "reason", job->reason);
+}

@@ -5,15 +5,6 @@
  *
  * `f` is the filter, whose unused fields are NULL or 0. `s` is a "selection" (filter.h): the
  * validated filter with the caller's options.
- *
- * Most conditions compare one field. In addition, a bulk action leaves alone the jobs that were
- * pushed after its start, the "cutoff" (s->until_ms). That could let part of a chain escape:
- *
- *     11:00  the application pushes the chain [ExportUser, SendFile] with the tag user:42
- *     12:00  an operator starts to delete the jobs with that tag
- *     12:01  ExportUser ends, and the chain enqueues SendFile
- *
- * With includes_late_members, SendFile counts as pushed when its flow was, at 11:00.
  */
 #include "api/admin/filter.h"
 
@@ -22,9 +13,7 @@
 #include "api/admin/search.h"
 #include "core/job/id.h"
 #include "core/job/info.h"
-#include "orchestration/flows/format.h"
 #include "payload/arguments.h"
-#include "util/error.h"
 
 bool jobq__filter_selects_retries(const jobq_filter *f)
 {
@@ -108,36 +97,12 @@ bool jobq_info_is_retrying(const jobq_info *job)
     return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
 }
 
-/* Returns when the job's flow was pushed, if the job was part of it from the start. Callbacks, jobs
- * that were added later, and jobs without a flow (index -1) have their own time of enqueuing. */
-static int64_t submission_time(const jobq_info *job)
-{
-    jobq_slice flow = {0};
-    int64_t index;
-    bool is_initial_member;
-
-    flow.p = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &flow.n);
-    index = jobq__member_index(flow, job->record->id);
-    is_initial_member = index >= 0 && index < JOBQ__FIRST_ADDED_INDEX;
-    return is_initial_member ? jobq__flow_id_time_ms(flow) : job->record->enqueued_at_ms;
-}
-
-/* Returns the time at which the job counts as pushed, for comparison with the cutoff. */
-static int64_t effective_push_time(const jobq__selection *s, const jobq_info *job)
-{
-    const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
-
-    if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
-        return enqueued_at_ms;
-    return submission_time(job);
-}
-
 /* Tests the cutoff, `older_than` and `newer_than`. A job's age is the time from its push, or for a
  * dead job from its death, to the cutoff. */
 static bool matches_age(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
-    const int64_t pushed_ms = effective_push_time(s, job);
+    const int64_t pushed_ms = job->record->enqueued_at_ms;
     const int64_t age_from_ms =
         job->record->state == JOBQ_DEAD ? job->record->died_at_ms : pushed_ms;
     /* "Retry all dead jobs" must skip a job that dies during the action, but "delete all jobs" must
@@ -201,25 +166,4 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
     if (!matches_fields(s, job) || !matches_attempts(&s->filter, job))
         return 0;
     return s->filter.search ? matches_search(s, job, store) : 1;
-}
-
-/* Tests a job that is not enqueued yet, such as a later job of a chain. */
-int jobq__selection_matches_push(const jobq__selection *s, const jobq_push *push,
-                                 int64_t pushed_at_ms)
-{
-    jobq_record record;
-    jobq_info *job;
-    int rc;
-
-    if (s->filter.queue && !jobq__slice_equal(push->queue, jobq__slice_text(s->filter.queue)))
-        return 0;
-    job = jobq__info_from_push(push, JOBQ_DELAYED);
-    if (job == NULL)
-        return jobq__error_nomem();
-    record = *job->record;
-    record.enqueued_at_ms = pushed_at_ms;
-    job->record = &record;
-    rc = jobq__selection_matches(s, job, /* store */ NULL);
-    jobq_info_free(job);
-    return rc;
 }

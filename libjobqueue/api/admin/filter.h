@@ -38,13 +38,6 @@ typedef struct {
 
     /* Lets a scan save time by not loading payloads and errors, unless the filter tests them. */
     bool needs_only_ids;
-    /* Most done jobs are deleted, and leave only a summary in the history. This skips those. */
-    bool omits_summaries;
-
-    /* Suppose that a deletion begins at 12:00, and an older chain enqueues its next job at 12:01.
-     * With this flag, that job still matches: the members of a chain, batch or graph count as
-     * pushed when it was created. This cannot be combined with `needs_only_ids`. */
-    bool includes_late_members;
 
     /* An optional custom test and its argument. If it is set, jobq__selection_matches returns its
      * result and ignores the filter. */
@@ -70,8 +63,5 @@ bool jobq__filter_tests_jobs(const jobq_filter *filter);
  * stored intermediate results (steps), and may otherwise be NULL. */
 int jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
                             jobq__store *store);
-/* The same for a job that is not enqueued, such as a later job of a chain. Also tests the queue. */
-int jobq__selection_matches_push(const jobq__selection *selection, const jobq_push *push,
-                                 int64_t pushed_at_ms);
 
 #endif

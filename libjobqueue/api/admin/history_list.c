@@ -91,6 +91,8 @@ static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after
         const position next = {.at_ms = chunk->at_ms, .key = key, .remaining = i};
 
         ok = jobq__summary_add_record(out, &oldest_first[i], format_cursor(next, cursor), &scratch);
+        if (ok)
+            out->last->summary_at_ms = chunk->at_ms;
     }
 
     jobq__buf_free(&jobs);

@@ -189,6 +189,18 @@ int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list
     return rc;
 }
 
+int jobq__list_by_ids(jobq_queue *queue, const jobq_slice *ids, size_t count, bool omits_large,
+                      jobq_list **list_out)
+{
+    jobq_batch batch = {0};
+    int rc = count ? jobq__store_find_many(queue->store, ids, count, omits_large, &batch) : 0;
+
+    rc = rc < 0 ? jobq__count_if_failed(queue, rc)
+                : jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), list_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
 /* Reads one page of jobs for display. Unlike jobq__list_read, it includes deferred pushes (see
  * read_job), and determines what each blocked job waits for. */
 int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)

@@ -31,6 +31,9 @@ int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_larg
 
 /* Reads one page of jobs from the store. The caller owns *list_out. */
 int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
+/* Reads the jobs that exist among `count` distinct, valid ids, in any order. */
+int jobq__list_by_ids(jobq_queue *queue, const jobq_slice *ids, size_t count, bool omits_large,
+                      jobq_list **list_out);
 /* Like jobq__list_read, for a page of 1 to 1000 jobs that a user will see. It does two more things:
  * - A push in an application's own transaction may be stored only as a request for a worker. This
  *   carries out such requests first, so that the job is listed right after the commit.

@@ -18,7 +18,7 @@
 enum { BATCH_SIZE = 100 }; /* jobs per store call; Redis copies their payloads */
 
 static const char reserved_refusal[] =
-    "a worker has reserved it; if the worker has died, repeat this when another one has rescued it";
+    "a worker has just reserved it, or a transaction has locked it; repeat this";
 
 typedef struct {
     jobq__action_run *run;
@@ -42,7 +42,7 @@ static const char *explain_result(int result)
 
 static bool can_share_batch(const jobq__move_candidate *a, const jobq__move_candidate *b)
 {
-    return a->is_dead == b->is_dead && strcmp(a->queue, b->queue) == 0;
+    return a->is_dead == b->is_dead && strcmp(a->job.queue, b->job.queue) == 0;
 }
 
 /* Fills `batch` with the candidates for one store call, starting at the index *next, which it
@@ -87,14 +87,14 @@ static void record_results(move_state *move, jobq__move_candidate *const *batch,
 {
     for (size_t i = 0; i < n; i++) {
         if (results[i] == 0) {
+            jobq__action_report(move->run, batch[i]->job, JOBQ_JOB_CHANGED, NULL);
             move->counts.moved++;
             if (!batch[i]->is_cancelled)
                 move->target_room--;
         } else if (results[i] == JOBQ_ENOTFOUND) {
             move->counts.reserved++;
-            if (move->run->action->dry_run)
-                continue; /* not reported, because a real move would wait for the job */
         }
+        batch[i]->is_duplicate = results[i] == JOBQ_EEXISTS || results[i] == JOBQ_EPENDING;
         batch[i]->refusal = explain_result(results[i]);
     }
 }
@@ -102,12 +102,11 @@ static void record_results(move_state *move, jobq__move_candidate *const *batch,
 /* Moves the jobs in one store call, and updates their refusals and the counts. */
 static int move_batch(move_state *move, jobq__move_candidate *const *batch, size_t n)
 {
-    const int64_t moved_before = move->counts.moved;
     jobq_slice ids[BATCH_SIZE];
     int64_t fences[BATCH_SIZE]; /* delivery counts, which reveal that a job has run meanwhile */
     int64_t due_times[BATCH_SIZE];
     int results[BATCH_SIZE] = {0}, rc;
-    jobq_queue_change change = {.source = jobq__slice_text(batch[0]->queue),
+    jobq_queue_change change = {.source = jobq__slice_text(batch[0]->job.queue),
                                 .target = jobq__slice_text(move->run->action->to),
                                 .dead = batch[0]->is_dead,
                                 .dry_run = move->run->action->dry_run,
@@ -118,7 +117,7 @@ static int move_batch(move_state *move, jobq__move_candidate *const *batch, size
                                 .results = results};
 
     for (size_t i = 0; i < n; i++) {
-        ids[i] = jobq__slice_text(batch[i]->id);
+        ids[i] = jobq__slice_text(batch[i]->job.id);
         fences[i] = batch[i]->fence;
         due_times[i] = batch[i]->available_at_ms;
     }
@@ -130,7 +129,7 @@ static int move_batch(move_state *move, jobq__move_candidate *const *batch, size
     }
 
     record_results(move, batch, results, n);
-    return jobq__action_add_affected(move->run, move->counts.moved - moved_before);
+    return jobq__action_progress(move->run);
 }
 
 /* A queue keeps a record for each group, to enforce its limits. This deletes the records of the
@@ -142,8 +141,8 @@ static void drop_empty_source_groups(jobq__store *store, const jobq__move_plan *
 
     for (size_t i = 0; i < plan->count; i++)
         if (jobs[i].has_group_state && !jobs[i].refusal &&
-            strcmp(jobs[i].queue, cleaned_queue) != 0) {
-            cleaned_queue = jobs[i].queue;
+            strcmp(jobs[i].job.queue, cleaned_queue) != 0) {
+            cleaned_queue = jobs[i].job.queue;
             jobq__coordinator_drop_empty_groups(store, jobq__slice_text(cleaned_queue));
         }
 }

@@ -46,10 +46,7 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
     const jobq_record *job = info->record;
     const bool is_dead = job->state == JOBQ_DEAD;
     const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
-    jobq__move_candidate item = {.id = jobq__arena_copy(&plan->strings, job->id.p, job->id.n),
-                                 .queue =
-                                     jobq__arena_copy(&plan->strings, job->queue.p, job->queue.n),
-                                 .group = jobq__arena_copy(&plan->strings, group.p, group.n),
+    jobq__move_candidate item = {.group = jobq__arena_copy(&plan->strings, group.p, group.n),
                                  .available_at_ms = due_time_in_target(job),
                                  .sequence = job->sequence,
                                  .fence = job->fence,
@@ -58,25 +55,27 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
                                  .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
                                  .has_unique_key = job->unique.p != NULL,
                                  .has_group_state = job->group.p != NULL};
-    const int rc = jobq__move_check_job(store, job, &item.refusal);
+    int rc = jobq__action_job_copy(job, &plan->strings, &item.job);
 
+    rc = rc < 0 ? rc : jobq__move_check_job(store, job, &item.refusal);
     jobq__buf_add(&plan->memory, &item, sizeof(item));
     plan->jobs = (void *)plan->memory.p;
     plan->count++;
-    if (!item.id || !item.queue || !item.group || plan->memory.failed)
+    if (!item.group || plan->memory.failed)
         return jobq__error_nomem();
     return rc;
 }
 
 static int compare_ids(const void *a, const void *b)
 {
-    return strcmp(((const jobq__move_candidate *)a)->id, ((const jobq__move_candidate *)b)->id);
+    return strcmp(((const jobq__move_candidate *)a)->job.id,
+                  ((const jobq__move_candidate *)b)->job.id);
 }
 
 static int compare_groups(const void *left, const void *right)
 {
     const jobq__move_candidate *a = left, *b = right;
-    const int order = strcmp(a->queue, b->queue);
+    const int order = strcmp(a->job.queue, b->job.queue);
 
     return order ? order : strcmp(a->group, b->group);
 }
@@ -122,7 +121,7 @@ static int refuse_group_if_unmovable(jobq__store *store, const char *target,
     for (size_t i = 0; i < count; i++)
         if (jobs[i].refusal)
             is_whole = false;
-    rc = jobq__move_check_group(store, jobs[0].queue, target, group, is_whole, &refusal);
+    rc = jobq__move_check_group(store, jobs[0].job.queue, target, group, is_whole, &refusal);
     for (size_t i = 0; i < count; i++)
         if (!jobs[i].refusal)
             jobs[i].refusal = refusal;

@@ -8,11 +8,12 @@
 #ifndef JOBQ_API_ADMIN_MOVE_PLAN_H
 #define JOBQ_API_ADMIN_MOVE_PLAN_H
 
+#include "api/admin/action_run.h"
 #include "api/admin/id_set.h"
 #include "core/job/info.h"
 
 typedef struct {
-    const char *id, *queue;
+    jobq_action_job job;
     const char *group;       /* such as a customer; "" if the job has none or is dead */
     const char *refusal;     /* why it stays, or NULL */
     int64_t available_at_ms; /* its due time in the target queue */
@@ -20,6 +21,7 @@ typedef struct {
     int64_t fence;   /* its delivery count, by which the store can tell that it has run since */
     size_t position; /* its index before sorting, which breaks ties */
     bool is_dead, is_cancelled, has_unique_key;
+    bool is_duplicate; /* it stays because of its unique key */
     /* The source queue's limits have the job in a group, which may be an internal one if `group` is
      * "". Groups that the move leaves empty are deleted. */
     bool has_group_state;

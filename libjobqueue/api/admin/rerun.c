@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "api/admin/retry.h"
+#include "api/admin/rerun.h"
 #include "core/client/capacity.h"
 #include "core/job/id.h"
 #include "core/job/info.h"
@@ -256,7 +256,7 @@ int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
 }
 
 /* Refuses to edit a job unless it is dead, or delayed and safe to change in place. */
-static int check_editable_state(const jobq_record *job, unsigned flags)
+static int check_editable_state(const jobq_record *job, bool is_fresh)
 {
     if (job->state == JOBQ_DEAD)
         return 0;
@@ -274,12 +274,12 @@ static int check_editable_state(const jobq_record *job, unsigned flags)
     if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
         return refuse("a limit or pause has selected it as it is; cancel it first");
     /* --fresh, which discards the stored steps, is only possible in the retry of a dead job. */
-    return flags & JOBQ_RETRY_FRESH ? refuse("fresh needs a dead job; cancel it first") : 0;
+    return is_fresh ? refuse("fresh needs a dead job; cancel it first") : 0;
 }
 
 /* Refuses to edit a job whose stored steps (parts of its handler that are replayed instead of
  * repeated) or undos (functions that compensate them) depend on the old arguments. */
-static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags)
+static int check_steps(jobq_queue *queue, const jobq_record *job, bool is_fresh)
 {
     jobq_batch batch = {0};
     jobq__stored_step step;
@@ -289,7 +289,7 @@ static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags
     if (rc == 0 && undos.pending > 0)
         rc = refuse("its pending undos need the old arguments; cancel it, which runs them, and "
                     "then repeat this");
-    for (size_t i = 0; rc == 0 && !(flags & JOBQ_RETRY_FRESH) && i < undos.item_count; i++)
+    for (size_t i = 0; rc == 0 && !is_fresh && i < undos.item_count; i++)
         if (jobq__stored_step_read(undos.items[i], JOBQ__KEY_STEP, &step))
             rc = refuse("its stored steps ran with the old arguments; discard them with --fresh");
     jobq__batch_free(&batch);
@@ -312,23 +312,32 @@ static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *
     return history->failed ? jobq__error_nomem() : encode_header(draft, &out->header);
 }
 
-int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
-                            unsigned flags)
+static bool copy_slice(jobq__arena *arena, jobq_slice *slice)
 {
-    jobq_payload_edit encoded = {0}; /* stays empty, for a plain retry, if nothing has changed */
+    if (!slice->p)
+        return true;
+    *slice = jobq__arena_slice(arena, slice->p, slice->n);
+    return slice->p != NULL;
+}
+
+int jobq__edit_prepare(jobq_queue *queue, const jobq_info *job, const jobq_action *retry,
+                       jobq__arena *arena, jobq_payload_edit *out)
+{
     jobq__buf history = {0};
     job_draft draft = {0};
     int rc = check_payload(job);
 
-    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
-    rc = rc < 0 ? rc : check_editable_state(job->record, flags);
+    rc = rc < 0 ? rc : begin_draft(queue, job, retry->edit, &draft);
+    rc = rc < 0 ? rc : check_editable_state(job->record, retry->fresh);
     if (rc == 0 && draft.changed_names.n > 0) {
-        rc = check_steps(queue, job->record, flags);
+        rc = check_steps(queue, job->record, retry->fresh);
         if (rc == 0)
-            rc = encode_edit(&draft, &history, &encoded);
+            rc = encode_edit(&draft, &history, out);
     }
-    rc = rc < 0 ? add_job_to_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
+    if (rc == 0 && !(copy_slice(arena, &out->header) && copy_slice(arena, &out->body) &&
+                     copy_slice(arena, &out->history)))
+        rc = jobq__error_nomem();
     jobq__buf_free(&history);
     free_draft(&draft);
-    return rc;
+    return add_job_to_error(rc, "edit", job);
 }

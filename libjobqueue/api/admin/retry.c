@@ -1,267 +1,449 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements "jobqueue retry ID...": retries dead jobs and ends the delay of delayed ones.
+ * Retries the selected dead jobs, and ends the delay of delayed ones, many per store call. A job
+ * that would not run anyway is skipped (retry_check.h).
  *
- * This file looks up the ids, and passes their jobs to a jobq__retrier (retrier.h). That checks
- * each job, refuses those that would not run anyway, and sends the others to the store. Each id
- * gets a result:
+ * The jobs of a group must be retried in the order of their pushes, but the stores do not list them
+ * in that order. They are therefore collected, and are sorted and retried after the scan.
  *
- *     the id of                          effect                      result
- *     a dead job                         retried                     0
- *     a dead job of a cancelled batch    refused                     JOBQ_EINVAL
- *     a running or unknown job           none                        JOBQ_ENOTFOUND
- *     a flow (a chain, batch or graph)   its dead jobs are retried   0, unless one is refused
+ * A call with a time budget may stop early, and return a cursor for the next call. The cursor
+ * cannot hold the collected jobs, so they must be read again. Suppose that A1, A2 and A3 were
+ * pushed to one group in that order, and that X and Y have no group:
  *
- * A jobq_action holds both the request and the report for the operator. The report counts retried
- * jobs as `affected`. It calls refused jobs "skipped", and explains them in `skip_reason`.
+ *     call  phase at its start         reads                      retries
+ *     1     SCANNING                   A3, X; time is up          X
+ *     2     SCANNING_GROUPS_PENDING    A1, Y, A2; the scan ends   Y
+ *     3     GROUPS                     all, despite the budget    A1, A2; time is up
+ *     4     GROUPS                     all, despite the budget    those after A2, which is A3
  */
-#include "api/admin/retry.h"
-
+#include <jobqueue/sys/array.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/admin/list.h"
-#include "api/admin/retrier.h"
-#include "api/flows/flows.h"
-#include "orchestration/coordinator/catch_up.h"
+#include "api/admin/action_run.h"
+#include "api/admin/rerun.h"
+#include "api/admin/retry_check.h"
+#include "api/admin/retry_from_step.h"
+#include "core/job/info.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
 
-#define ALL_QUEUES jobq__slice(NULL, 0)
-#define NO_NEXT_PAGE jobq__slice(NULL, 0)
+/* For jobs without a group, push order is desirable but not required. To bound memory, they are
+ * sorted and retried in portions of at most this many. */
+enum { MAX_UNGROUPED = 50000 };
 
-unsigned jobq__retry_flags(const jobq_action *action)
-{
-    return (action->dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (action->fresh ? JOBQ_RETRY_FRESH : 0U);
-}
+enum {
+    PHASE_SCANNING,                /* the first scan */
+    PHASE_SCANNING_GROUPS_PENDING, /* the same, but PHASE_GROUPS must follow */
+    PHASE_GROUPS                   /* retrying the jobs with a group */
+};
 
-/* An id that the caller has given, and its element in the array of results. */
+/* The results of a phase, besides error codes. */
+enum { FINISHED = 0, NEEDS_ANOTHER_CALL = 1 };
+
 typedef struct {
-    const char *id;
-    int *result;
-} retry_target;
+    jobq_action_job job;              /* `reason` is set if a check has refused it */
+    int64_t enqueued_at_ms, sequence; /* the latter orders the pushes of one millisecond */
+    int64_t fence;
+    const char *required_ancestor; /* the id of a (grand)parent job to retry first, or NULL */
+    bool is_dead, discards_steps;
+} retry_item;
 
 typedef struct {
-    jobq__retrier retrier;
-    unsigned states;       /* a bit mask: dead jobs, delayed jobs or both */
-    retry_target *targets; /* sorted by id, and then by their position in the caller's list */
+    jobq__buf items; /* an array of retry_item */
     size_t count;
+    jobq__arena strings;
+} retry_list;
+
+typedef struct {
+    jobq__action_run *run;
+    jobq__retry_checker checker;
+    retry_list grouped, ungrouped;
+    jobq_payload_edit edit; /* for the only job; in the memory of `grouped` */
+
+    int64_t phase;                           /* PHASE_* */
+    char scan_cursor[JOBQ_SCAN_CURSOR_SIZE]; /* of the first scan; "" at its start and end */
+    /* In PHASE_GROUPS, the sort key of the last job that was handled: */
+    int64_t last_enqueued_at_ms, last_sequence;
+    char last_id[JOBQ_SCAN_CURSOR_SIZE];
 } retry_call;
 
-static int compare_ids(const void *a, const void *b)
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+static retry_item item_of(const jobq_record *job)
 {
-    return strcmp(((const retry_target *)a)->id, ((const retry_target *)b)->id);
+    return (retry_item){.job = jobq__action_job_of(job),
+                        .enqueued_at_ms = job->enqueued_at_ms,
+                        .sequence = job->sequence,
+                        .fence = job->fence,
+                        .is_dead = job->state == JOBQ_DEAD};
 }
 
-static int compare_ids_then_positions(const void *left, const void *right)
+static int compare_push_order(const void *left, const void *right)
 {
-    const retry_target *a = left, *b = right;
-    const int order = compare_ids(a, b);
+    const retry_item *a = left, *b = right;
 
-    /* The results are in the caller's order, so their addresses give the positions. */
-    return order ? order : (a->result > b->result) - (a->result < b->result);
+    if (a->enqueued_at_ms != b->enqueued_at_ms)
+        return a->enqueued_at_ms < b->enqueued_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return strcmp(a->job.id, b->job.id);
 }
 
-/* A callback for the retrier's check. Suppose that Order has started the child job Pack, and both
- * are dead. Pack alone is refused, because nobody would wait for its result. The check therefore
- * asks whether Order is being retried too. */
-static bool is_among_targets(const void *context, const jobq_info *job)
+/* Copies the item and its strings. */
+static int append_item(retry_list *list, const jobq_record *job, retry_item item)
 {
-    const retry_call *call = context;
-    const retry_target key = {.id = job->record->id.p};
+    const char *reason = item.job.reason, *ancestor = item.required_ancestor;
 
-    return bsearch(&key, call->targets, call->count, sizeof(key), compare_ids) != NULL;
+    if (jobq__action_job_copy(job, &list->strings, &item.job) < 0)
+        return JOBQ_ENOMEM;
+    if (reason)
+        item.job.reason = jobq__arena_copy(&list->strings, reason, strlen(reason));
+    if (ancestor)
+        item.required_ancestor = jobq__arena_copy(&list->strings, ancestor, strlen(ancestor));
+    jobq__buf_add(&list->items, &item, sizeof(item));
+    if ((reason && !item.job.reason) || (ancestor && !item.required_ancestor) || list->items.failed)
+        return jobq__error_nomem();
+    list->count++;
+    return 0;
 }
 
-/* Adds the job to `list` if it exists and is in one of the `states`. Otherwise *result_out stays
- * JOBQ_ENOTFOUND, which is not an error of this function. */
-static int add_by_id(retry_call *call, jobq__retry_list *list, jobq_slice id, unsigned states,
-                     int *result_out)
+static retry_item *sort_list(retry_list *list)
 {
-    jobq_queue *queue = call->retrier.run->queue;
-    jobq_batch batch = {0};
-    jobq_list *found = NULL;
-    int rc = jobq__check_id(id.p, id.n) < 0
-                 ? JOBQ_ENOTFOUND
-                 : jobq__store_find(queue->store, ALL_QUEUES, id, &batch);
+    if (list->count > 0)
+        qsort(list->items.p, list->count, sizeof(retry_item), compare_push_order);
+    return (void *)list->items.p;
+}
 
-    *result_out = JOBQ_ENOTFOUND;
-    if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state)) {
-        /* The checker needs a decoded job, which a list of this one record provides. */
-        rc = jobq__list_from_batch(&batch, NO_NEXT_PAGE, &found);
-        if (rc == 0)
-            rc = jobq__retrier_check_and_append(&call->retrier, list, jobq_list_get(found, 0),
-                                                result_out);
+static void clear_list(retry_list *list)
+{
+    jobq__buf_free(&list->items);
+    jobq__arena_free(&list->strings);
+    *list = (retry_list){0};
+}
+
+/* ---- sending jobs to the store --------------------------------------------------------------- */
+
+/* JOBQ_ENOTFOUND is not reported, because the job is no longer dead or delayed. */
+static void report_result(jobq__action_run *run, jobq_action_job job, int result)
+{
+    if (result == 0)
+        jobq__action_report(run, job, JOBQ_JOB_CHANGED, NULL);
+    else if (result == JOBQ_EEXISTS)
+        jobq__action_skip(run, job, JOBQ_SKIP_DUPLICATE,
+                          "another job has its unique key; repeat this when that job has ended");
+    else if (result == JOBQ_ELIMIT)
+        jobq__action_skip(run, job, JOBQ_SKIP_REFUSED,
+                          "its retention (keep_dead) has expired; push a new job instead");
+    else if (result == JOBQ_EINVAL)
+        jobq__action_skip(run, job, JOBQ_SKIP_REFUSED,
+                          "a step has suspended it; `jobqueue show ID` tells what it waits for");
+}
+
+/* Suppose that a child job and its parent are dead, and this action retries both. The store may
+ * refuse the parent, or a further ancestor, because another job has taken its unique key. The child
+ * must then be refused too. The ancestor was pushed earlier, so its retry has been attempted. */
+static int refuse_if_ancestor_is_dead(jobq__store *store, retry_item *item,
+                                      char reason[JOBQ_SKIP_REASON_SIZE])
+{
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(store, jobq__slice(NULL, 0),
+                                    jobq__slice_text(item->required_ancestor), &found);
+
+    if (rc == 0 && found.first && found.first->state == JOBQ_DEAD) {
+        jobq__format(reason, JOBQ_SKIP_REASON_SIZE,
+                     "cannot retry job \"%s\" without its ancestor \"%s\"; retry that job",
+                     item->job.id, item->required_ancestor);
+        item->job.reason = reason;
     }
-    jobq_list_free(found);
-    jobq__batch_free(&batch);
-    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-typedef struct {
-    retry_call *call;
-    bool has_skipped_job;
-} flow_retry;
-
-/* Retries a page of a flow's dead jobs. The pages follow the order of the jobs in the flow. */
-static int retry_flow_page(void *context, jobq_update_params *page)
+/* Returns how many of the `count` jobs, at least one, can share the next store call. A job with a
+ * required ancestor begins a new call, so that the ancestor's result is known by then. */
+static size_t next_batch_size(const retry_item *items, size_t count)
 {
-    flow_retry *flow = context;
-    retry_call *call = flow->call;
-    jobq__retry_list list = {0};
-    int rc = 0;
+    size_t n = 1;
 
-    for (size_t i = 0; i < page->count && rc == 0; i++)
-        rc = add_by_id(call, &list, page->ids[i], JOBQ__ONLY_DEAD, &page->results[i]);
-    rc = rc < 0 ? rc : jobq__retrier_send_all(&call->retrier, &list);
-    jobq__retry_list_clear(&list);
-    for (size_t i = 0; i < page->count && rc == 0; i++)
-        if (jobq__retry_is_refusal(page->results[i]))
-            flow->has_skipped_job = true;
-    return rc;
+    if (items[0].discards_steps)
+        return 1;
+    for (; n < count && n < JOBQ__ACTION_BATCH; n++)
+        if (items[n].is_dead != items[0].is_dead || items[n].required_ancestor ||
+            items[n].discards_steps)
+            break;
+    return n;
 }
 
-static int retry_flow(retry_call *call, const retry_target *target)
+/* For the one job in `update`. A dry run comes first, so that no step is discarded for a job that
+ * the store refuses. */
+static int discard_steps_and_retry(jobq__store *store, jobq_update_params update, const char *step)
 {
-    const jobq_update_params update = {.action = JOBQ_UPDATE_RETRY,
-                                       .states = call->states,
-                                       .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
-    flow_retry flow = {.call = call};
-    const int64_t affected = jobq__flow_update(
-        call->retrier.run->queue, jobq__slice_text(target->id), update, retry_flow_page, &flow);
+    jobq_update_params dry_run = update;
+    int rc;
 
-    if (flow.has_skipped_job)
-        *target->result = JOBQ_EINVAL;
-    else
-        *target->result = affected == 0 ? JOBQ_ENOTFOUND : 0;
-    return affected < 0 ? (int)affected : 0;
+    dry_run.dry_run = true;
+    rc = jobq__store_update_jobs(store, &dry_run);
+    if (rc < 0 || update.results[0] < 0)
+        return rc;
+    rc = jobq__steps_discard(store, update.ids[0].p, step, /* dry_run */ false);
+    if (rc < 0)
+        return rc;
+    update.fresh = false;
+    return jobq__store_update_jobs(store, &update);
 }
 
-/* Retries each flow as it is found, and then all individual jobs together. */
-static int look_up_and_send(retry_call *call)
+/* Retries those of the `n` jobs that no check has refused, in one store call, and reports all. */
+static int send_batch(const retry_call *call, retry_item *items, size_t n)
 {
-    jobq_queue *queue = call->retrier.run->queue;
-    jobq__retry_list list = {0};
-    int rc = 0;
+    jobq__action_run *run = call->run;
+    char ancestor_refusal[JOBQ_SKIP_REASON_SIZE];
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    int results[JOBQ__ACTION_BATCH] = {0}, rc = 0;
+    jobq_update_params update = {.action = items->is_dead ? JOBQ_UPDATE_RETRY : JOBQ_UPDATE_RUN_NOW,
+                                 .dry_run = run->action->dry_run,
+                                 .fresh = run->action->fresh,
+                                 .ids = ids,
+                                 /* An edit was checked against the job as it was read. */
+                                 .fences = run->action->edit ? &items->fence : NULL,
+                                 .edit = call->edit,
+                                 .results = results};
 
-    /* A delayed job that was pushed in an application's transaction may still be only a
-     * message for the workers (a deferred push). Turn such messages into jobs first. */
-    if (call->states & JOBQ__ONLY_DELAYED)
-        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, ALL_QUEUES));
-    qsort(call->targets, call->count, sizeof(retry_target), compare_ids_then_positions);
-    for (const retry_target *target = call->targets;
-         target < call->targets + call->count && rc == 0; target++) {
-        if (target > call->targets && compare_ids(target, target - 1) == 0)
-            *target->result = 0; /* a repeated id is handled only once */
-        else if (jobq_id_is_flow(target->id, strlen(target->id)))
-            rc = retry_flow(call, target);
+    if (items->required_ancestor)
+        rc = refuse_if_ancestor_is_dead(run->queue->store, items, ancestor_refusal);
+    for (size_t i = 0; i < n; i++)
+        if (!items[i].job.reason)
+            ids[update.count++] = jobq__slice_text(items[i].job.id);
+    if (rc == 0 && update.count > 0)
+        rc = items->discards_steps && !update.dry_run
+                 ? discard_steps_and_retry(run->queue->store, update, run->action->step)
+                 : jobq__store_update_jobs(run->queue->store, &update);
+    if (rc < 0)
+        return jobq__count_if_failed(run->queue, rc);
+
+    for (size_t i = 0, sent = 0; i < n; i++) {
+        if (items[i].job.reason)
+            jobq__action_report(run, items[i].job, JOBQ_SKIP_REFUSED, items[i].job.reason);
         else
-            rc = add_by_id(call, &list, jobq__slice_text(target->id), call->states, target->result);
+            report_result(run, items[i].job, results[sent++]);
     }
-    rc = rc < 0 ? rc : jobq__retrier_send_all(&call->retrier, &list);
-    jobq__retry_list_clear(&list);
+    return jobq__action_progress(run);
+}
+
+static int retry_ungrouped(retry_call *call)
+{
+    retry_item *items = sort_list(&call->ungrouped);
+    int rc = 0;
+
+    for (size_t done = 0, n; done < call->ungrouped.count && rc == 0; done += n) {
+        n = next_batch_size(items + done, call->ungrouped.count - done);
+        rc = send_batch(call, items + done, n);
+    }
+    clear_list(&call->ungrouped);
     return rc;
 }
 
-/* Retries those of action->ids that are in `states`. Fills in the action's counters, its skip
- * reason and, unless that is NULL, its `results`. */
-static int run_action(jobq_queue *queue, jobq_action *action, unsigned states, unsigned flags)
-{
-    const size_t n = action->id_count;
-    jobq__action_run run = {.queue = queue, .action = action};
-    jobq__arena arena = {0};
-    retry_call call = {.retrier = {.run = &run,
-                                   .checker = {.queue = queue,
-                                               .flags = flags,
-                                               .is_selected = is_among_targets,
-                                               .context = &call}},
-                       .states = states,
-                       .targets = jobq__arena_alloc(&arena, n * sizeof(retry_target)),
-                       .count = n};
-    int *results = action->results ? action->results : jobq__arena_alloc(&arena, n * sizeof(int));
-    int rc = call.targets && results ? 0 : jobq__error_nomem();
+/* ---- choosing jobs --------------------------------------------------------------------------- */
 
-    for (size_t i = 0; i < n && rc == 0; i++)
-        call.targets[i] = (retry_target){action->ids[i] ? action->ids[i] : "", &results[i]};
-    if (rc == 0)
-        rc = look_up_and_send(&call);
-    if (rc == 0)
-        jobq__error_clear();
-    jobq__arena_free(&arena);
+/* Whether this action also retries `job`, the dead parent of a selected child job. The parent does
+ * not come from the scan, which would have tested its state, queue and reason. */
+static bool selects_parent(const void *context, const jobq_info *job)
+{
+    const jobq__action_run *run = context;
+    const jobq__selection *selection = &run->selection;
+    const uint8_t reason = job->record->reason;
+
+    if (run->targets)
+        return jobq__action_find_target(run, job->record->id.p) != NULL;
+    if (selection->states != JOBQ__ONLY_DEAD)
+        return false;
+    if (selection->filter.queue && strcmp(selection->filter.queue, job->record->queue.p) != 0)
+        return false;
+    if (selection->reason == JOBQ_REASON_ANY_FAILURE) {
+        if (reason == JOBQ_REASON_CANCELLED)
+            return false;
+    } else if (selection->reason && selection->reason != reason) {
+        return false;
+    }
+    return jobq__selection_matches(selection, job, run->queue->store) > 0;
+}
+
+/* Fills *out, whose strings are valid until the next call of the library. */
+static int check_job(retry_call *call, const jobq_info *job, retry_item *out)
+{
+    const jobq_action *action = call->run->action;
+    jobq__retry_checker *checker = &call->checker;
+    int rc = 0;
+
+    *out = item_of(job->record);
+    if (action->edit) {
+        rc = jobq__edit_prepare(call->run->queue, job, action, &call->grouped.strings, &call->edit);
+        if (rc < 0 && rc != JOBQ_EUNSUPPORTED)
+            return rc;
+    }
+    rc = rc < 0 ? rc : jobq__retry_check(checker, job);
+    if (rc == JOBQ_EINVAL || rc == JOBQ_EUNSUPPORTED) {
+        out->job.reason = jobq_error_message(jobq_error_last());
+        return 0;
+    }
+    out->discards_steps = checker->discards_steps;
+    /* A dry run leaves every ancestor dead, so it must not require one to have been retried. */
+    if (*checker->ancestor_with_unique_key && !action->dry_run)
+        out->required_ancestor = checker->ancestor_with_unique_key;
     return rc;
 }
 
-/* The entry point for a list of ids. Returns the number of retried jobs, or an error code. */
-int64_t jobq__retry_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
-                        unsigned flags, int *results)
+/* Whether the job must wait for the end of the scan, to be retried in push order.
+ *
+ * If the scan takes several calls, PHASE_GROUPS leaves out a job that has a required ancestor but
+ * no group. Its parent retries it when it runs. */
+static bool needs_push_order(const jobq__action_run *run, const jobq_info *job,
+                             const retry_item *item)
 {
-    jobq_action action = {.ids = ids, .id_count = n, .results = results};
-    const int rc = run_action(queue, &action, states, flags);
-
-    return rc < 0 ? rc : action.affected;
+    return run->targets || item->required_ancestor || (job->group.p && !run->action->dry_run);
 }
 
-int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
-                                  unsigned flags, int *results)
+/* Handles a job of the first scan. Jobs with a group are only collected. The others are retried
+ * whenever enough of them have accumulated. */
+static int collect_or_retry(void *context, const jobq_info *job)
 {
-    return jobq__retry_ids(queue, ids, n, JOBQ__ONLY_DEAD, flags, results);
-}
-
-int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, bool dry_run,
-                           int *results)
-{
-    return jobq__retry_ids(queue, ids, n, JOBQ__ONLY_DELAYED, dry_run ? JOBQ_RETRY_DRY_RUN : 0,
-                           results);
-}
-
-/* ---- a single job ---------------------------------------------------------------------------- */
-
-/* Tells the checker that the job's parent is not retried along with it. */
-static bool is_never_selected(const void *context, const jobq_info *job)
-{
-    (void)context;
-    (void)job;
-    return false;
-}
-
-/* Retries a job that the caller has read, optionally with a new payload. If the job has run since
- * that read, its `fence` (delivery count) differs, and the store leaves it alone. The caller gets
- * no report, so this and any refusal are returned as JOBQ_EUNSUPPORTED. */
-int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit edit, unsigned flags)
-{
-    jobq_action action = {0};
-    jobq__action_run run = {.queue = queue, .action = &action};
-    jobq__retrier retrier = {
-        .run = &run,
-        .checker = {.queue = queue, .flags = flags, .is_selected = is_never_selected},
-        .edit = edit,
-        .fence = &job->record->fence};
-    jobq__retry_item item;
-    int rc = jobq__retrier_check(&retrier, job, &item);
+    retry_call *call = context;
+    const jobq_action *action = call->run->action;
+    /* A dry run gains nothing from large portions, and a call with a time budget could not send
+     * them in time. */
+    const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
+    retry_item item;
+    int rc = check_job(call, job, &item);
 
     if (rc < 0)
         return rc;
-    rc = jobq__retrier_send_batch(&retrier, &item, 1);
-    if (rc < 0)
-        return rc;
-    jobq__error_clear();
-    if (item.result == JOBQ_ENOTFOUND)
-        return jobq__error_set(JOBQ_EUNSUPPORTED,
-                               "cannot retry job \"%s\": its state has just changed", item.id);
-    return item.result < 0 ? jobq__error_set(JOBQ_EUNSUPPORTED, "%s", action.skip_reason) : 0;
+    if (needs_push_order(call->run, job, &item))
+        return append_item(&call->grouped, job->record, item);
+    rc = append_item(&call->ungrouped, job->record, item);
+    return rc == 0 && call->ungrouped.count == limit ? retry_ungrouped(call) : rc;
 }
 
-/* Finds out why a job was not retried, by repeating the retry as a dry run. */
-void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE])
+/* In PHASE_GROUPS, collects a job with a group unless an earlier call has handled it. */
+static int add_remaining_grouped(void *context, const jobq_info *job)
 {
-    jobq_action action = {.ids = &id, .id_count = 1};
+    retry_call *call = context;
+    const retry_item last = {.job.id = call->last_id,
+                             .enqueued_at_ms = call->last_enqueued_at_ms,
+                             .sequence = call->last_sequence};
+    retry_item item = item_of(job->record);
+    int rc;
 
-    run_action(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
-    /* The retry may have used --fresh (discard the job's progress), which refuses more jobs. */
-    if (!*action.skip_reason)
-        run_action(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
-    if (*action.skip_reason)
-        memcpy(out, action.skip_reason, JOBQ_SKIP_REASON_SIZE);
-    else
-        jobq__format(out, JOBQ_SKIP_REASON_SIZE, "job \"%s\" was not retried; try again", id);
+    if (!job->group.p || compare_push_order(&item, &last) <= 0)
+        return 0;
+    rc = check_job(call, job, &item);
+    return rc < 0 ? rc : append_item(&call->grouped, job->record, item);
+}
+
+/* ---- phases ---------------------------------------------------------------------------------- */
+
+/* Retries the grouped jobs in push order.
+ *
+ * Reading the jobs may have used up the time budget, and the next call must read them all again. To
+ * make progress, a call that has read for 3 seconds also retries for at least 3 seconds. */
+static int retry_grouped(retry_call *call)
+{
+    const jobq__action_run *run = call->run;
+    const int64_t now_ms = jobq__clock_mono_ms();
+    const int64_t earliest_end_ms = now_ms + (now_ms - run->started_ms);
+    retry_item *jobs = sort_list(&call->grouped);
+
+    call->phase = PHASE_GROUPS;
+    for (size_t done = 0; done < call->grouped.count;) {
+        const size_t n = next_batch_size(jobs + done, call->grouped.count - done);
+        const int rc = send_batch(call, jobs + done, n);
+
+        if (rc < 0)
+            return rc;
+        done += n;
+        call->last_enqueued_at_ms = jobs[done - 1].enqueued_at_ms;
+        call->last_sequence = jobs[done - 1].sequence;
+        jobq__format(call->last_id, sizeof(call->last_id), "%s", jobs[done - 1].job.id);
+        if (jobq__action_is_out_of_time(run) && jobq__clock_mono_ms() >= earliest_end_ms)
+            return done < call->grouped.count ? NEEDS_ANOTHER_CALL : FINISHED;
+    }
+    return FINISHED;
+}
+
+static int continue_groups(retry_call *call)
+{
+    jobq__action_run *run = call->run;
+    char from_start[JOBQ_SCAN_CURSOR_SIZE] = "";
+    const int rc = jobq__action_scan(run, &run->selection, /* has_budget */ false, from_start,
+                                     add_remaining_grouped, call);
+
+    return rc < 0 ? rc : retry_grouped(call);
+}
+
+static int continue_first_scan(retry_call *call)
+{
+    jobq__action_run *run = call->run;
+    const bool is_first_call = run->action->after == NULL;
+    int rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->scan_cursor,
+                               collect_or_retry, call);
+    const bool is_scan_complete = call->scan_cursor[0] == '\0';
+
+    if (rc < 0)
+        return rc;
+    rc = retry_ungrouped(call);
+    if (rc < 0)
+        return rc;
+    if (is_first_call && is_scan_complete)
+        return retry_grouped(call);
+
+    /* This call has seen only some of the matches, so it leaves the grouped jobs to
+     * PHASE_GROUPS. */
+    if (call->grouped.count > 0)
+        call->phase = PHASE_SCANNING_GROUPS_PENDING;
+    if (is_scan_complete && call->phase == PHASE_SCANNING_GROUPS_PENDING) {
+        call->phase = PHASE_GROUPS;
+        return NEEDS_ANOTHER_CALL;
+    }
+    return is_scan_complete ? FINISHED : NEEDS_ANOTHER_CALL;
+}
+
+/* Restores the position at which the previous call stopped, continues, and saves the new position
+ * if work remains. A position has three numbers and one string: last_id in PHASE_GROUPS, and
+ * scan_cursor before it. */
+static int continue_retry(retry_call *call)
+{
+    jobq__action_run *run = call->run;
+    int64_t *const numbers[] = {&call->phase, &call->last_enqueued_at_ms, &call->last_sequence};
+    char string[JOBQ_SCAN_CURSOR_SIZE] = "";
+    int rc = jobq__action_restore_cursor(run, numbers, JOBQ_ARRAY_LENGTH(numbers), string);
+
+    if (rc < 0)
+        return rc;
+    if (call->phase == PHASE_GROUPS) {
+        memcpy(call->last_id, string, sizeof(string));
+        rc = continue_groups(call);
+    } else {
+        memcpy(call->scan_cursor, string, sizeof(string));
+        rc = continue_first_scan(call);
+    }
+    if (rc != NEEDS_ANOTHER_CALL)
+        return rc;
+    jobq__action_save_cursor(run, numbers, JOBQ_ARRAY_LENGTH(numbers),
+                             call->phase == PHASE_GROUPS ? call->last_id : call->scan_cursor);
+    return 0;
+}
+
+int jobq__retry_selected(jobq__action_run *run)
+{
+    retry_call call = {.run = run,
+                       .checker = {.queue = run->queue,
+                                   .is_fresh = run->action->fresh,
+                                   .step = run->action->step,
+                                   .is_selected = selects_parent,
+                                   .context = run}};
+    const int rc = continue_retry(&call);
+
+    clear_list(&call.grouped);
+    clear_list(&call.ungrouped);
+    return rc;
 }

@@ -81,7 +81,7 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     const jobq_record *record = parent->record;
     int rc;
 
-    if ((checker->flags & JOBQ_RETRY_FRESH) || !checker->is_selected(checker->context, parent))
+    if (checker->is_fresh || !checker->is_selected(checker->context, parent))
         return 0;
     if (checker->depth >= MAX_ANCESTORS)
         return 1;
@@ -223,14 +223,9 @@ static bool is_undoing(const jobq__undos *undos)
     return undos->is_requested && undos->pending > 0;
 }
 
-/* Returns 0 if the job would run, JOBQ_EINVAL if not, or another error code. It also sets:
- * - checker->ancestor_with_unique_key: "", or a dead job whose retry must succeed first.
- * - checker->keeps_undos: whether a fresh retry has records of undos to preserve. */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 {
     jobq__store *store = checker->queue->store;
-    const bool is_fresh = checker->flags & JOBQ_RETRY_FRESH;
-    const bool is_forced = checker->flags & JOBQ_RETRY_FORCE;
     jobq_batch batch = {0};
     jobq__undos undos; /* includes the job's stored steps */
     int rc = jobq__undos_read(store, job->record, &batch, &undos);
@@ -238,16 +233,14 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     checker->ancestor_with_unique_key[0] = '\0';
     if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
-        if (rc == 0 && !is_fresh && !is_forced) /* would it only replay a stored failure? */
+        if (rc == 0 && !checker->is_fresh && !checker->step) /* would it replay a failure? */
             rc = jobq__steps_check_retry(job->record, &undos);
     }
 
-    /* A fresh retry discards the steps, but must keep the records of their undos. The state of the
-     * undos can also forbid discarding the steps, which a dry run reveals. */
-    checker->keeps_undos = is_fresh && undos.has_used_undos;
-    if (rc == 0 && checker->keeps_undos)
-        rc =
-            jobq__steps_discard(store, job->record->id.p, /* all steps */ NULL, /* dry_run */ true);
+    /* The state of the undos can forbid discarding steps, which a dry run reveals. */
+    checker->discards_steps = checker->step || (checker->is_fresh && undos.has_used_undos);
+    if (rc == 0 && checker->discards_steps)
+        rc = jobq__steps_discard(store, job->record->id.p, checker->step, /* dry_run */ true);
     jobq__batch_free(&batch);
     /* If the job has been deleted meanwhile, the retry itself will find that out. */
     return rc == JOBQ_ENOTFOUND ? 0 : rc;

@@ -19,7 +19,8 @@ typedef struct {
     /* Inputs. */
 
     jobq_queue *queue; /* the connection to the store */
-    unsigned flags;    /* JOBQ_RETRY_* */
+    bool is_fresh;     /* as in jobq_action, like `step` */
+    const char *step;
     /* A job can start child jobs, which run only while it waits for them. If a child's parent is
      * dead, the checker calls this to ask whether the same command retries the parent too. */
     bool (*is_selected)(const void *context, const jobq_info *parent);
@@ -39,10 +40,9 @@ typedef struct {
      * the id of such a parent (or further ancestor), or "". The caller must skip the checked job
      * unless that retry succeeds. */
     char ancestor_with_unique_key[JOBQ_ID_SIZE];
-    /* JOBQ_RETRY_FRESH discards the saved results of a handler's steps. But a step can have an
-     * "undo", such as the refund of a charge, that may still be needed. If this is set, the caller
-     * must keep the records of the undos. */
-    bool keeps_undos;
+    /* The caller must use jobq__steps_discard, because some of the job's attachments have to stay:
+     * the steps before `step`, or the records of undos in a fresh retry. */
+    bool discards_steps;
 } jobq__retry_checker;
 
 /* Returns 0 if the job would run. Returns JOBQ_EINVAL, with an error that names the reason and the

@@ -15,8 +15,6 @@
  *
  * Steps and undos are recorded in the job's "attachments", the key-value pairs that are stored with
  * it. This file reads them, checks the retry, and applies the writes that steps/discard.c computes.
- * --step enters at jobq_queue_retry_from_step, and --fresh, for a job with undos, at
- * jobq__steps_discard.
  */
 #include "api/admin/retry_from_step.h"
 
@@ -131,26 +129,4 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
         rc = discard_steps(store, batch.first, &stored, step, dry_run, &batch);
     jobq__batch_free(&batch);
     return rc;
-}
-
-/* Discards the steps and then retries the job. A dry run comes first, so that no step is discarded
- * for a job that cannot be retried.
- *
- * A plain retry refuses a job that would only replay a stored failure. JOBQ_RETRY_FORCE turns that
- * check off, because here the operator has chosen which steps to repeat. */
-int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
-                                   const char *step, unsigned flags, int *results)
-{
-    int64_t rc;
-
-    if (!step)
-        return jobq_queue_retry_dead_ids(queue, ids, n, flags, results);
-    if (n != 1 || flags & JOBQ_RETRY_FRESH)
-        return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
-    rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE, results);
-    if (rc <= 0) /* an error, or no job would be retried */
-        return rc;
-    rc = jobq__steps_discard(queue->store, *ids, step, flags & JOBQ_RETRY_DRY_RUN);
-    return rc < 0 ? rc
-                  : jobq_queue_retry_dead_ids(queue, ids, n, flags | JOBQ_RETRY_FORCE, results);
 }

@@ -145,7 +145,7 @@ static int was_returned_as_summary(jobq_scan *scan, const jobq_record *job)
     jobq__ended_attempt summary;
     int rc;
 
-    if (!is_retained || scan->selection.omits_summaries)
+    if (!is_retained)
         return 0;
     rc = index_summaries(scan, job->queue);
     if (rc < 0)

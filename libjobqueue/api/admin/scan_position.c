@@ -29,7 +29,7 @@ static const jobq_state listing_order[STAGES] = {
  *
  * No order finds every job, because jobs move both ways between ready and blocked, and return for
  * retries. For example, a blocked job is missed if it becomes ready after the ready stage and stays
- * there. remove.c and move.c therefore repeat their scans. */
+ * there. Actions therefore repeat their scans (passes.h). */
 static const jobq_state lifecycle_order[STAGES] = {
     JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 
@@ -56,8 +56,6 @@ static bool is_selected_stage(const jobq__scan_position *position)
     if (lists_retries(position))
         return current_state(position) == JOBQ_DELAYED &&
                (position->selection->states & JOBQ__ANY_WAITING);
-    if (position->stage == SUMMARY_STAGE && position->selection->omits_summaries)
-        return false;
     return position->selection->states & JOBQ_STATE_BIT(current_state(position));
 }
 

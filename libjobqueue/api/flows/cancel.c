@@ -7,8 +7,7 @@
  * later. The functions here also apply them (jobq__coordinator_catch_up), so that their effect is
  * visible when they return, even if no worker is running.
  */
-#include <jobqueue/control.h>
-
+#include "orchestration/cancel.h"
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/message.h"
@@ -72,17 +71,15 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
     append_event(txn, event);
 }
 
-/* Applies the pending events of all the flow's queues. A failed flow whose member was just retried
- * then counts as running again, and so can be cancelled. */
-static int apply_pending_retries(jobq__store *store, jobq_slice home, jobq_slice id)
+int jobq__flow_catch_up(jobq__store *store, const jobq_flow_status *flow)
 {
     jobq__flow_summary summary;
     jobq_slice queue;
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, store, home);
-    if (jobq__flow_summary_get(&txn, id, &summary)) {
+    jobq__txn_init(&txn, store, jobq__slice_text(flow->queue));
+    if (jobq__flow_summary_get(&txn, jobq__slice_text(flow->id), &summary)) {
         while (jobq__flow_next_queue(&summary.queues, &queue)) {
             queue = jobq__txn_copy(&txn, queue); /* adds a terminating NUL */
             if (!queue.p)
@@ -95,21 +92,16 @@ static int apply_pending_retries(jobq__store *store, jobq_slice home, jobq_slice
     return rc;
 }
 
-int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
+int jobq__flow_cancel(jobq_queue *queue, const jobq_flow_status *flow, bool hard)
 {
+    const jobq_slice id = jobq__slice_text(flow->id), home = jobq__slice_text(flow->queue);
     jobq_flow_status status = {0};
     /* In this type of event, `count` is 1 if running members must be interrupted. */
-    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
-    jobq_slice home;
-    int rc = jobq__flow_find(queue, id, &status);
+    jobq__flow_event event = {
+        .type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .to = home, .count = hard};
+    /* A failed flow whose member was just retried is running again, and so can be cancelled. */
+    int rc = flow->state == JOBQ_FLOW_FAILED ? jobq__flow_catch_up(queue->store, flow) : 0;
 
-    if (rc < 0)
-        return rc;
-
-    home = jobq__slice_text(status.queue);
-    event.to = home;
-    if (status.state == JOBQ_FLOW_FAILED)
-        rc = apply_pending_retries(queue->store, home, id);
     if (rc >= 0)
         rc = jobq__txn_run(queue->store, home, store_cancellation, &event);
     if (rc < 0)
@@ -118,5 +110,5 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
     jobq__coordinator_catch_up(queue->store, home, JOBQ__CATCH_UP_MS);
     rc = jobq__flow_find(queue, id, &status);
     jobq__error_clear(); /* the request is stored, even if its effect cannot be read */
-    return rc == 0 && status.finished_at_ms > 0 ? JOBQ_CANCELLED : JOBQ_CANCEL_PENDING;
+    return rc == 0 && status.finished_at_ms > 0 ? JOBQ__CANCELLED : JOBQ__CANCEL_PENDING;
 }

@@ -38,37 +38,24 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 
 /* ---- cancel.c -------------------------------------------------------------------------------- */
 
-/* Implements jobq_queue_cancel for a flow id. `hard` also interrupts the running members. Returns
- * JOBQ_CANCELLED, JOBQ_CANCEL_PENDING if the flow has yet to finish, or an error code. */
-int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
+/* `hard` also interrupts the running members. Returns JOBQ__CANCELLED, JOBQ__CANCEL_PENDING if the
+ * flow has yet to finish, JOBQ_ENOTFOUND if it had finished before, or another error code. */
+int jobq__flow_cancel(jobq_queue *queue, const jobq_flow_status *flow, bool hard);
+/* Applies the pending events of the flow's queues. Returns 0 or an error code. */
+int jobq__flow_catch_up(jobq__store *store, const jobq_flow_status *flow);
 
 /* ---- retry_and_delete.c ---------------------------------------------------------------------- */
 
-/* A callback that retries or deletes the jobs page->ids, and sets page->results for each. It can
- * refuse some, such as a job whose retry would be pointless. Returns 0 or an error code. */
-typedef int (*jobq__page_updater)(void *context, jobq_update_params *page);
+/* Receives sorted, NUL-terminated ids. Returns 0, or an error code that ends the iteration. */
+typedef int jobq__id_page_visitor(void *context, const jobq_slice *ids, size_t count);
 
-/* Implements an operator's retry or deletion (update.action) that names a flow instead of a job.
- * The bits of update.states select what is affected:
- *
- *     JOBQ_DEAD  the flow's dead jobs. Their ids are passed to `updater` a page at a time, or
- *                directly to the store if that is NULL.
- *     JOBQ_DONE  the flow itself, which is deleted if it has finished
- *
- * Returns the number of affected jobs (0 if there is no such flow), or an error code. */
-int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
-                          jobq__page_updater updater, void *context);
-
+/* Calls `visit` for each page of a flow's dead jobs. Returns 0 or an error code. */
+int jobq__flow_each_dead(jobq__store *store, jobq_slice home, jobq_slice id,
+                         bool includes_cancelled, jobq__id_page_visitor *visit, void *context);
+/* Deletes a finished flow as soon as none of its jobs needs it. Returns 0 or an error code. */
+int jobq__flow_delete(jobq__store *store, const jobq_flow_status *flow);
 /* Retries a flow's dead jobs, except for the cancelled ones. A retried job uses this for the batch
  * of child jobs that it had started. Returns 0 or an error code. */
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id);
-
-/* ---- expired.c ------------------------------------------------------------------------------- */
-
-/* Returns the id of the flow in txn->queue whose deletion is most overdue, or a NULL slice if none
- * is overdue by at least `margin_ms`. */
-jobq_slice jobq__flow_find_expired(jobq__txn *txn, int64_t margin_ms);
-/* Deletes the expired flows that no worker has deleted. Returns 0 or an error code. */
-int jobq__flows_prune(jobq__store *store);
 
 #endif

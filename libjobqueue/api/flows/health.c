@@ -15,6 +15,7 @@
 #include "api/flows/flows.h"
 #include "api/flows/stalled.h"
 #include "orchestration/coordinator/txn/index.h"
+#include "orchestration/flows/tasks.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -153,9 +154,25 @@ static void check_damaged(health_check *check)
     }
 }
 
+/* Returns the flow whose deletion is most overdue, or a NULL slice. Only workers fire the timers
+ * that delete flows. */
+static jobq_slice find_expired(jobq__txn *txn)
+{
+    enum { MAX_TIMERS = 100 };
+    jobq_kv_range range = jobq__timers_range(txn, MAX_TIMERS);
+    jobq__timer timer;
+
+    jobq__txn_next_page(txn, &range);
+    for (size_t i = 0; i < range.count; i++)
+        if (jobq__timer_decode(range.items[i], &timer) && timer.at_ms <= txn->now_ms - IDLE_MS &&
+            jobq__flow_deleted_by(&timer).p)
+            return jobq__flow_deleted_by(&timer);
+    return jobq__slice(NULL, 0);
+}
+
 static void check_expired(health_check *check)
 {
-    const jobq_slice id = jobq__flow_find_expired(&check->txn, IDLE_MS);
+    const jobq_slice id = find_expired(&check->txn);
 
     if (id.p)
         report(check, JOBQ_FINDING_NOTE, id, "start a worker for this queue",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that find, await, cancel, retry and delete jobs.
+ * The methods of PHP's and Python's Queue that find, await and change jobs.
  *
  * The table at the end gives each method's name, its function, whether it returns ONE value or a
  * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "api/operations/table.h"
-#include "util/alloc.h"
 #include "util/error.h"
 
 enum { MAX_JOBS = 1000 };
@@ -27,24 +26,15 @@ static void begin_error_properties(operation_call *call)
     begin_map(call);
 }
 
-/* Returns JOBQ_ENOTFOUND, and gives the exception the property `ids`: those with results[i] < 0. */
-static int fail_with_ids(operation_call *call, const char *const *ids, size_t n, const int *results)
+/* Returns JOBQ_ENOTFOUND, and gives the exception the property `ids`. */
+static int fail_with_unknown_id(operation_call *call)
 {
     begin_error_properties(call);
     jobq__emit_marker(call->out, "ids", JOBQ_FIELD_LIST);
-    for (size_t i = 0; i < n; i++)
-        if (results[i] < 0)
-            jobq__emit_string(call->out, NULL, ids[i]);
+    jobq__emit_string(call->out, NULL, call->id.string);
     jobq__emit_marker(call->out, NULL, JOBQ_FIELD_LIST_END);
     end_map(call);
     return JOBQ_ENOTFOUND;
-}
-
-static int fail_with_unknown_id(operation_call *call)
-{
-    const int results[] = {JOBQ_ENOTFOUND};
-
-    return fail_with_ids(call, &call->id.string, 1, results);
 }
 
 static int find_job(operation_call *call)
@@ -191,11 +181,6 @@ static int list_jobs(operation_call *call)
     return jobq_scan_finish(scan, NULL);
 }
 
-/* Builds a bulk cancellation, retry or deletion. Some options are specific to one kind:
- *
- *     step, fresh   a retry runs the job again from this step, or from the beginning
- *     without_undo  a deletion includes jobs that may still have to compensate for their steps
- *     hard          a cancellation interrupts and then kills a running handler */
 static jobq_action make_action(const operation_call *call, jobq_action_kind kind)
 {
     /* An empty list of ids must select nothing, whereas NULL would select by the filter. */
@@ -207,6 +192,7 @@ static jobq_action make_action(const operation_call *call, jobq_action_kind kind
                          .ids = call->ids.is_set && !call->ids.ids ? no_ids : call->ids.ids,
                          .id_count = call->ids.id_count,
                          .step = call->step.string,
+                         .to = call->to.string,
                          .all = allows_empty_filter,
                          .dry_run = call->dry_run.integer,
                          .fresh = call->fresh.integer,
@@ -214,69 +200,56 @@ static jobq_action make_action(const operation_call *call, jobq_action_kind kind
                          .hard = call->hard.integer};
 }
 
-/* Sets and returns the error for a job whose unique key another job holds. */
-static int fail_with_key_conflict(operation_call *call, const char *id)
-{
-    const int result = JOBQ_EEXISTS;
+typedef struct {
+    operation_call *call;
+    jobq_action action;
+} action_call;
 
-    return jobq_queue_partial_error(call->handle, &id, 1, &result);
-}
-
-/* Returns the final result of an action that has returned `rc`. It is an error if some jobs could
- * not be processed. An action by filter reports a unique key conflict in conflict_id, and an action
- * by ids has a code for each id in `results`. jobq_queue_partial_error combines such codes into one
- * error, or returns 0 if there is no failure among them. */
-static int report_partial_failure(operation_call *call, const jobq_action *action, int rc)
+/* The first skipped job begins the exception's property `reasons`. */
+static void emit_skip_reason(void *user_data, const jobq_action_job *job)
 {
-    if (*action->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
-        return fail_with_key_conflict(call, action->conflict_id);
-    if (rc < 0)
-        return rc;
-    rc = jobq_queue_partial_error(call->handle, action->ids, action->id_count, action->results);
-    return rc == JOBQ_ENOTFOUND
-               ? fail_with_ids(call, action->ids, action->id_count, action->results)
-               : rc;
-}
+    const action_call *current = user_data;
 
-/* Emits the number of jobs that a bulk action has affected. If the action was incomplete, the
- * counts become properties of the exception instead. */
-static int emit_action_counts(operation_call *call, const jobq_action *action, int rc)
-{
-    if (rc == JOBQ_EINCOMPLETE) {
-        begin_error_properties(call);
-        jobq__emit_int(call->out, "affected", action->affected);
-        jobq__emit_int(call->out, "skipped", action->skipped);
-        end_map(call);
+    if (!job->is_skipped || current->action.skipped > MAX_JOBS)
+        return;
+    if (current->action.skipped == 1) {
+        begin_error_properties(current->call);
+        jobq__emit_map(current->call->out, "reasons", JOBQ_RECORD_DATA);
     }
-    if (rc < 0)
-        return rc;
-    jobq__emit_int(call->out, NULL, action->affected);
-    return 0;
+    jobq__emit_string(current->call->out, job->id, jobq_action_outcome_name(job->outcome));
 }
 
-/* Cancels, retries or deletes the jobs that the ids or the filter select, and emits their
- * number. */
+static void begin_action(action_call *out, operation_call *call, jobq_action_kind kind)
+{
+    *out = (action_call){call, make_action(call, kind)};
+    out->action.on_job = emit_skip_reason;
+    out->action.user_data = out;
+}
+
+/* Emits the number of changed jobs, or completes the properties of the exception. */
+static int finish_action(const action_call *current, int rc)
+{
+    operation_call *call = current->call;
+
+    call->has_error_properties = rc == JOBQ_EINCOMPLETE && current->action.skipped > 0;
+    if (call->has_error_properties) {
+        end_map(call); /* `reasons` */
+        jobq__emit_int(call->out, "affected", current->action.affected);
+        jobq__emit_int(call->out, "skipped", current->action.skipped);
+        end_map(call);
+    } else if (rc == 0) {
+        jobq__emit_int(call->out, NULL, current->action.affected);
+    }
+    return rc;
+}
+
 static int run_action(operation_call *call, jobq_action_kind kind)
 {
     const jobq_filter filter = make_filter(call);
-    jobq_action action = make_action(call, kind);
-    int rc;
+    action_call current;
 
-    action.results = jobq__zalloc((action.id_count + 1) * sizeof(int)); /* never 0 bytes */
-    if (!action.results)
-        return jobq__error_nomem();
-
-    /* A deletion by age also removes the finished jobs whose retention has expired. */
-    if (kind == JOBQ_ACTION_DELETE && call->older_than.is_set)
-        rc = jobq_queue_prune(call->handle, &filter, &action);
-    else
-        rc = jobq_queue_apply(call->handle, &filter, &action);
-    rc = report_partial_failure(call, &action, rc);
-    /* The library counts skipped jobs only for an action by filter. */
-    for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
-        action.skipped += action.results[i] < 0;
-    jobq__free(action.results);
-    return emit_action_counts(call, &action, rc);
+    begin_action(&current, call, kind);
+    return finish_action(&current, jobq_queue_apply(call->handle, &filter, &current.action));
 }
 
 static int cancel_jobs(operation_call *call)
@@ -294,12 +267,18 @@ static int delete_jobs(operation_call *call)
     return run_action(call, JOBQ_ACTION_DELETE);
 }
 
+static int move_jobs(operation_call *call)
+{
+    return run_action(call, JOBQ_ACTION_MOVE);
+}
+
 static int clear_queue(operation_call *call)
 {
-    jobq_action action = {.without_undo = call->without_undo.integer};
+    action_call current;
 
-    return emit_action_counts(call, &action,
-                              jobq_queue_clear_with(call->handle, TEXT(call->queue), &action));
+    begin_action(&current, call, JOBQ_ACTION_DELETE);
+    return finish_action(&current,
+                         jobq_queue_clear_with(call->handle, TEXT(call->queue), &current.action));
 }
 
 #define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
@@ -321,6 +300,7 @@ const jobq_operation jobq__job_operations[] = {
     {"retry", retry_jobs, ONE,
      {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING)}},
     {"delete", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
+    {"move", move_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, NULLABLE(to, STRING)}},
     {0},
 };
 /* clang-format on */

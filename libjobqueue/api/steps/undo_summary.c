@@ -133,13 +133,3 @@ int jobq__step_summary_add_undos(jobq_step_summary *summary, jobq__step_list *li
         add_allowed_retries(summary, list);
     return 0;
 }
-
-int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out)
-{
-    jobq__step_list list;
-    const int rc = jobq__step_list_read(queue, id, &list);
-
-    *state_out = rc < 0 ? JOBQ_UNDO_STATE_NONE : undo_state_of(&list);
-    jobq__batch_free(&list.batch);
-    return rc == JOBQ_ENOTFOUND ? 0 : rc;
-}

@@ -1,47 +1,254 @@
 /* SPDX-License-Identifier: MIT
  *
- * The retry, forget, move and cancel commands. This file has the checks and hints of each.
- * jobq__bulk_run selects the jobs, applies the action and prints the totals.
+ * The cancel, retry, delete and move commands. run_action asks for confirmation if needed, lets the
+ * library apply the action, and prints totals such as "3 retried, 1 skipped".
  *
- * A dead job has failed for good. An undo is a function that reverses a part of a job, like a
- * saga's compensation.
- *
- * An int result is 0, or the exit code of an error that has already been printed. Writes to
- * cli->json have no effect without --json.
+ * An int result is 0, or the exit code of an error that has already been printed.
  */
-#include <jobqueue/control.h>
-#include <jobqueue/sys/step_summary.h>
+#include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/rerun.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "console/cmd/bulk_action.h"
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/table.h"
+#include "core/workers.h"
+#include "driver/driver.h"
+#include "util/str.h"
 
-/* A `question` begins the confirmation prompt, as in "Permanently delete 3 jobs?". */
-static const jobq__bulk_command retry = {
-    .kind = JOBQ_ACTION_RETRY,
-    .done_label = "retried",
-    .progress_label = "retrying",
-    .question = "Run",
+static const struct {
+    const char *done, *in_progress;
+    const char *question; /* begins the confirmation, as in "Permanently delete 3 jobs?" */
+} labels[] = {
+    [JOBQ_ACTION_CANCEL] = {"cancelled", "cancelling", JOBQ__MEMBERS_WARNING "\nCancel"},
+    [JOBQ_ACTION_RETRY] = {"retried", "retrying", "Run"},
+    [JOBQ_ACTION_DELETE] = {"deleted", "deleting", JOBQ__MEMBERS_WARNING "\nPermanently delete"},
+    [JOBQ_ACTION_MOVE] = {"moved", "moving", "Move"},
 };
-static const jobq__bulk_command forget = {
-    .kind = JOBQ_ACTION_DELETE,
-    .done_label = "forgotten",
-    .progress_label = "forgetting",
-    .question = "Permanently delete",
-};
-static const jobq__bulk_command move = {
-    .kind = JOBQ_ACTION_MOVE,
-    .done_label = "moved",
-    .progress_label = "moving",
-    .question = "Move",
-};
-static const jobq__bulk_command cancel = {
-    .kind = JOBQ_ACTION_CANCEL,
-    .done_label = "cancelled",
-    .progress_label = "cancelling",
-    .question = "Cancel, and run the undos and failure hooks of,",
-};
+
+typedef struct {
+    jobq__cli *cli;
+    jobq_action action;
+    jobq__progress progress;
+    jobq_action_job first_jobs[JOBQ_REPORTED_JOBS];
+    size_t first_count;
+    int64_t requested; /* the affected jobs with JOBQ_JOB_REQUESTED */
+} action_command;
+
+/* ---- applying -------------------------------------------------------------------------------- */
+
+static const char *copy_or_null(jobq__cli *cli, const char *text)
+{
+    return text ? jobq__cli_format(cli, "%s", text) : NULL;
+}
+
+static void record_job(void *user_data, const jobq_action_job *job)
+{
+    action_command *command = user_data;
+    jobq__cli *cli = command->cli;
+
+    command->requested += job->outcome == JOBQ_JOB_REQUESTED;
+    if (job->is_skipped && command->action.ids)
+        jobq__cli_error(cli, "%s", jobq__cli_sanitize(cli, job->reason));
+    if (command->first_count < JOBQ_REPORTED_JOBS)
+        command->first_jobs[command->first_count++] =
+            (jobq_action_job){.id = copy_or_null(cli, job->id),
+                              .name = copy_or_null(cli, job->name),
+                              .queue = copy_or_null(cli, job->queue),
+                              .state = copy_or_null(cli, job->state),
+                              .outcome = job->outcome,
+                              .is_skipped = job->is_skipped,
+                              .reason = copy_or_null(cli, job->reason)};
+}
+
+static int show_progress(void *user_data, int64_t affected)
+{
+    action_command *command = user_data;
+
+    return command->action.ids ? 0 : jobq__progress_show(&command->progress, affected);
+}
+
+static int apply(action_command *command, const char *label, int64_t expected)
+{
+    jobq__cli *cli = command->cli;
+    int rc;
+
+    command->first_count = 0;
+    command->requested = 0;
+    command->progress = jobq__cli_progress(cli, label, expected);
+    rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, &command->action);
+    jobq__progress_end(&command->progress);
+    return rc < 0 && rc != JOBQ_EINCOMPLETE ? jobq__cli_fail(cli) : 0;
+}
+
+/* Without --state, retry and delete select dead jobs, and the other commands waiting ones. */
+static bool selects_only_dead(const jobq_action *action, const jobq_filter *filter)
+{
+    if (filter->state)
+        return strcmp(filter->state, "dead") == 0;
+    return action->kind == JOBQ_ACTION_RETRY || action->kind == JOBQ_ACTION_DELETE;
+}
+
+/* On a terminal, counts the jobs of a filter with a dry run, for the confirmation and the progress
+ * bar. Actions on dead jobs need no confirmation. Without a terminal nobody can confirm, so a
+ * deletion needs --force, and other actions simply proceed. */
+static int count_and_confirm(action_command *command)
+{
+    jobq__cli *cli = command->cli;
+    jobq_action *action = &command->action;
+    const bool needs_confirmation =
+        !cli->parsed.force && !selects_only_dead(action, &cli->parsed.filter);
+    int code = 0;
+
+    if (needs_confirmation && action->kind == JOBQ_ACTION_DELETE)
+        code = jobq__cli_require_force_or_terminal(cli, "delete --state removes jobs for good");
+    if (code || !cli->terminal.tty_err)
+        return code;
+
+    action->dry_run = true;
+    code = apply(command, "counting", 0);
+    action->dry_run = false;
+    if (code || !needs_confirmation || action->affected == 0 || isatty(STDIN_FILENO) != 1 ||
+        jobq__cli_confirm("%s %lld job%s?", labels[action->kind].question,
+                          (long long)action->affected, jobq__plural(action->affected)))
+        return code;
+    jobq__cli_notice(cli, "nothing was %s", labels[action->kind].done);
+    return JOBQ__EXIT_FAILED;
+}
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+static void print_first_jobs(const action_command *command)
+{
+    jobq__cli *cli = command->cli;
+    const int64_t others =
+        command->action.affected + command->action.skipped - (int64_t)command->first_count;
+    jobq__table table;
+
+    jobq__table_begin(&table, cli, "ID", "NAME", "QUEUE", "STATE", "WOULD BE", NULL);
+    for (size_t i = 0; i < command->first_count; i++) {
+        const jobq_action_job *job = &command->first_jobs[i];
+        const bool is_running = job->state && strcmp(job->state, "reserved") == 0;
+
+        jobq__table_add(&table, jobq__cli_sanitize(cli, job->id));
+        jobq__table_add(&table, jobq__cli_sanitize(cli, jobq_display_name(job->name)));
+        jobq__table_add(&table, jobq__cli_sanitize(cli, job->queue));
+        jobq__table_add(&table, is_running ? "running" : jobq__cli_sanitize(cli, job->state));
+        jobq__table_add(&table, job->is_skipped ? "skipped" : labels[command->action.kind].done);
+    }
+    jobq__table_end(&table);
+    if (others > 0)
+        printf("and %lld more\n", (long long)others);
+}
+
+static void print_report(const action_command *command)
+{
+    const jobq_action *action = &command->action;
+    const char *tense = action->dry_run ? "would be " : "";
+
+    if (action->dry_run && command->first_count > 0)
+        print_first_jobs(command);
+    printf("%lld %s%s", (long long)action->affected, tense, labels[action->kind].done);
+    if (command->requested)
+        printf(" (a worker must still stop or undo %lld)", (long long)command->requested);
+    if (action->skipped)
+        printf(", %lld %sskipped", (long long)action->skipped, tense);
+    if (action->skipped && !action->ids) { /* each id has had its own error */
+        fputs(": ", stdout);
+        jobq__cli_print_hint(command->cli, stdout,
+                             jobq__cli_sanitize(command->cli, action->skip_reason));
+    } else {
+        putchar('\n');
+    }
+}
+
+static void write_json_report(const action_command *command)
+{
+    const jobq_action *action = &command->action;
+    jobq__json *json = command->cli->json;
+
+    jobq__json_int(json, labels[action->kind].done, action->affected);
+    jobq__json_int(json, "skipped", action->skipped);
+    if (action->skipped)
+        jobq__json_string(json, "skip_reason", action->skip_reason);
+    jobq__json_bool(json, "dry_run", action->dry_run);
+    jobq__json_open(json, "jobs", '[');
+    for (size_t i = 0; i < command->first_count; i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq_action_job_fields(&command->first_jobs[i], JOBQ__JSON_FIELDS(json));
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+}
+
+/* Warns if the moved jobs will not run. The move has succeeded, so errors are ignored here. */
+static void warn_if_target_idle(jobq__cli *cli, const char *to)
+{
+    int64_t stats[JOBQ_STATS];
+    jobq_workers *workers;
+
+    if (jobq_queue_stats(cli->queue, to, strlen(to), stats) < 0 ||
+        jobq_queue_workers(cli->queue, &workers) < 0)
+        return;
+    if (stats[JOBQ_STAT_PAUSED])
+        jobq__cli_notice(cli, "queue \"%s\" is paused", to);
+    if (!jobq__is_served(workers, jobq__slice_text(to), stats[JOBQ_STAT_RESERVED] > 0))
+        jobq__cli_notice(cli, "no worker is known to serve queue \"%s\"", to);
+    jobq_workers_free(workers);
+}
+
+void jobq__cli_warn_if_standalone(jobq__cli *cli)
+{
+    if (!cli->binding.ready_worker && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "like queue:clear, this changes only the store; run it inside the "
+                              "application to update a framework's failed jobs, results, unique "
+                              "locks and batches too");
+}
+
+/* ---- the commands ---------------------------------------------------------------------------- */
+
+static int run_action(jobq__cli *cli, jobq_action_kind kind)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const jobq_edit edit = {.assignments = parsed->assignments.items,
+                            .assignment_count = parsed->assignments.count};
+    action_command command = {
+        .cli = cli,
+        .action = {.kind = kind,
+                   .ids = parsed->args.count ? parsed->args.items : NULL,
+                   .id_count = parsed->args.count,
+                   .step = parsed->step,
+                   .edit = edit.assignment_count ? &edit : NULL,
+                   .to = parsed->to,
+                   /* To the library, --older-than=0 looks like an empty filter. */
+                   .all = parsed->all || parsed->has_filter,
+                   .dry_run = parsed->dry_run,
+                   .fresh = parsed->fresh,
+                   .without_undo = parsed->without_undo,
+                   .hard = parsed->hard,
+                   .progress = show_progress,
+                   .on_job = record_job,
+                   .user_data = &command}};
+    const jobq_action *action = &command.action;
+    int code = jobq__cli_open(cli);
+
+    if (code == 0 && kind == JOBQ_ACTION_DELETE)
+        jobq__cli_warn_if_standalone(cli);
+    if (code == 0 && !action->ids && !action->dry_run)
+        code = count_and_confirm(&command);
+    if (code == 0)
+        code = apply(&command, labels[kind].in_progress, /* expected */ action->affected);
+    if (code)
+        return code;
+
+    if (action->to && action->affected)
+        warn_if_target_idle(cli, action->to);
+    if (jobq__cli_prints_text(cli))
+        print_report(&command);
+    write_json_report(&command);
+    return action->skipped || cli->store_missing ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+}
 
 /* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
  * user is told how to run those too. */
@@ -52,7 +259,8 @@ static void print_retrying_hint(jobq__cli *cli)
     jobq_filter filter = cli->parsed.filter;
 
     filter.state = "retrying";
-    if (jobq_queue_apply(cli->queue, &filter, &count) == 0 && count.affected > 0)
+    jobq_queue_apply(cli->queue, &filter, &count);
+    if (count.affected > 0)
         jobq__cli_notice(cli,
                          "matching jobs wait for their next try; --state=retrying runs them now");
 }
@@ -67,18 +275,19 @@ int jobq__cmd_retry(jobq__cli *cli)
         parsed->all = true;
         parsed->args.count = 0;
     }
-    code = jobq__bulk_run(cli, &retry);
+    code = run_action(cli, JOBQ_ACTION_RETRY);
     if (code == JOBQ__EXIT_USAGE || !cli->queue) /* the store was not searched */
         return code;
 
+    if (code == 0 && parsed->assignments.count > 0)
+        jobq__cli_warn_about_edit(cli, parsed->args.items[0]);
     if (parsed->has_filter && !parsed->filter.state && jobq__cli_prints_text(cli))
         print_retrying_hint(cli);
     return code;
 }
 
-/* Loads the PHP or Python application that --bootstrap or --app names. The application may have a
- * callback that deletes its own records of erased jobs. Once it is loaded, jobq__cli_open uses the
- * application's queue handle, which has that callback. */
+/* Loads the application that --bootstrap or --app names. jobq__cli_open then uses its queue handle,
+ * which may have a deletion listener. */
 static int load_application(jobq__cli *cli)
 {
     jobq_console *binding = &cli->binding;
@@ -90,83 +299,31 @@ static int load_application(jobq__cli *cli)
     return code < 0 ? JOBQ__EXIT_FAILED : code; /* the binding reports its own error */
 }
 
-int jobq__cmd_forget(jobq__cli *cli)
+int jobq__cmd_delete(jobq__cli *cli)
 {
     const jobq_filter *filter = &cli->parsed.filter;
-    const bool defaults_to_dead = !filter->state && !filter->reason;
     const bool searches_payloads = filter->arg || filter->search;
-    const bool may_name_a_person = searches_payloads || filter->tag || filter->group;
     const int code = cli->parsed.source ? load_application(cli) : 0;
 
     if (code)
         return code;
 
-    /* "forget --tag=user:7" looks as if it erased all jobs of a person, so say which jobs the
-     * filter misses. */
-    if (may_name_a_person && defaults_to_dead)
+    /* "jobs --tag=user:7" lists all states, so say which jobs the same filter misses here. */
+    if ((searches_payloads || filter->tag || filter->group) && !filter->state && !filter->reason)
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
     else if (searches_payloads && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
-    return jobq__bulk_run(cli, &forget);
+    return run_action(cli, JOBQ_ACTION_DELETE);
 }
 
 int jobq__cmd_move(jobq__cli *cli)
 {
     if (!cli->parsed.to)
         return jobq__cli_usage(cli, "move needs --to=QUEUE");
-    return jobq__bulk_run(cli, &move);
-}
-
-/* Says what will happen to a job that could not be cancelled at once, because it is running or has
- * undos to run. --hard interrupts a running handler instead of asking it to stop. */
-static const char *describe_pending_cancellation(jobq__cli *cli, const char *id)
-{
-    jobq_undo_state undo;
-
-    if (jobq_queue_undo_state(cli->queue, id, &undo) < 0)
-        return "cancellation requested";
-    if (undo != JOBQ_UNDO_STATE_NONE)
-        return "cancellation requested, a worker will undo it";
-    return cli->parsed.hard ? "running, interruption requested" : "running, cancellation requested";
-}
-
-static int cancel_by_id(jobq__cli *cli)
-{
-    const jobq__arg_list *args = &cli->parsed.args;
-    int64_t cancelled = 0, requested = 0, unknown = 0;
-    const int code = jobq__cli_open(cli);
-
-    if (code)
-        return code;
-
-    for (size_t i = 0; i < args->count; i++) {
-        const char *id = args->items[i], *label = jobq__cli_sanitize(cli, id);
-        const int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
-
-        if (rc == JOBQ_ENOTFOUND)
-            jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
-        else if (rc < 0)
-            return jobq__cli_fail(cli);
-        else if (jobq__cli_prints_text(cli))
-            printf("%s: %s\n", label,
-                   rc == JOBQ_CANCELLED ? "cancelled" : describe_pending_cancellation(cli, id));
-        cancelled += rc == JOBQ_CANCELLED;
-        requested += rc == JOBQ_CANCEL_PENDING;
-        unknown += rc == JOBQ_ENOTFOUND;
-    }
-    jobq__json_int(cli->json, "cancelled", cancelled);
-    jobq__json_int(cli->json, "requested", requested);
-    jobq__json_int(cli->json, "unknown", unknown);
-    return unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    return run_action(cli, JOBQ_ACTION_MOVE);
 }
 
 int jobq__cmd_cancel(jobq__cli *cli)
 {
-    const jobq__cli_args *parsed = &cli->parsed;
-
-    if (parsed->args.count == 0)
-        return jobq__bulk_run(cli, &cancel);
-    if (parsed->has_filter || parsed->filter.state || parsed->all || parsed->dry_run)
-        return jobq__cli_usage(cli, "ids cannot be combined with a filter, --all or --dry-run");
-    return cancel_by_id(cli);
+    return run_action(cli, JOBQ_ACTION_CANCEL);
 }

@@ -29,8 +29,8 @@ static int clear_queue(jobq__cli *cli, const char *queue, int64_t *cleared, int 
         return jobq__cli_fail(cli);
     waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     if (!cli->parsed.force && waiting &&
-        !jobq__cli_confirm("Remove %lld waiting job%s from %s?", (long long)waiting,
-                           jobq__plural(waiting), label)) {
+        !jobq__cli_confirm(JOBQ__MEMBERS_WARNING "\nRemove %lld waiting job%s from %s?",
+                           (long long)waiting, jobq__plural(waiting), label)) {
         jobq__cli_notice(cli, "%s was not cleared", label);
         return JOBQ__EXIT_FAILED;
     }
@@ -60,8 +60,10 @@ int jobq__cmd_clear(jobq__cli *cli)
         code = jobq__cli_require_force_or_terminal(cli, "clear deletes jobs");
     if (code == 0)
         code = jobq__cli_open(cli);
-    if (code == 0 && !cli->store_missing)
+    if (code == 0 && !cli->store_missing) {
         jobq__cli_warn_unknown_queues(cli, queues.items, queues.count);
+        jobq__cli_warn_if_standalone(cli);
+    }
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = clear_queue(cli, queues.items[i], &cleared, &incomplete_code);
     code = code ? code : incomplete_code;

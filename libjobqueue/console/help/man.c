@@ -107,7 +107,7 @@ static const char tail[] =
     ".Bd -literal -offset indent\n"
     "jobqueue show ID --raw >body\n"
     "jobqueue push NAME --raw <body\n"
-    "jobqueue forget ID\n"
+    "jobqueue delete ID\n"
     ".Ed\n"
     ".Pp\n"
     "Restart all workers, then pause all queues for ten minutes:\n"

@@ -106,6 +106,7 @@ typedef struct jobq_record {
     const struct jobq__hold *hold; /* set if a pause or limit keeps it from starting */
     jobq_slice arguments;          /* the arguments kept in a completed job's summary */
     size_t deleted_body_bytes;     /* the size that a completed job's body had */
+    int64_t summary_at_ms;         /* for a listed summary, the time of its chunk in the history */
 } jobq_record;
 
 /* Receives a driver's output. The caller owns it; the driver fills it with the functions below. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remote control: pause and resume queues, restart workers, cancel jobs and clear queues. Requests
- * go through the store, and workers on any host react within a second.
+ * Remote control: pause and resume queues, restart workers and clear queues. Requests go through
+ * the store, and workers on any host react within a second.
  */
 #ifndef JOBQUEUE_CONTROL_H
 #define JOBQUEUE_CONTROL_H
@@ -61,26 +61,6 @@ JOBQ_API int jobq_queue_resume_worker(jobq_queue *queue, const char *worker);
  * process that fetches jobs itself with jobq_queue_reserve is listed as a worker, but cannot be
  * stopped. If one matches, the result is JOBQ_EINCOMPLETE. @since 0.1 */
 JOBQ_API int jobq_queue_stop_worker(jobq_queue *queue, const char *worker);
-
-enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
-/* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a
- * timeout.
- *
- * Returns JOBQ_CANCELLED if the job was waiting; it is now dead with the reason "cancelled".
- *
- * Returns JOBQ_CANCEL_PENDING if the job is running. jobq_job_is_cancelled becomes true within a
- * second. The job still completes if its handler returns normally, and is dead if it throws.
- *
- * Also returns JOBQ_CANCEL_PENDING if the job has pending undos, which are functions that reverse
- * the work that it has done (steps.h). This applies even if it is waiting or dead. A worker runs
- * the undos, and the job is dead afterwards.
- *
- * If `id` is that of a flow (a chain, batch or graph), its jobs are cancelled and no others are
- * enqueued. The call waits up to a second for that, and returns JOBQ_CANCEL_PENDING if the flow has
- * not finished yet.
- *
- * Fails with JOBQ_ENOTFOUND if no waiting or running job or flow has this id. @since 0.1 */
-JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard);
 
 /* Deletes all waiting jobs of a queue, page by page. Running and dead jobs are kept. Also deletes
  * the queue's internal timers and messages that workers have set aside because they cannot read

@@ -132,28 +132,51 @@ typedef enum {
 
 #define JOBQ_SKIP_REASON_SIZE 900
 
+/* What an action has done with a job, or in a dry run would do. */
+typedef enum {
+    JOBQ_JOB_CHANGED,
+    JOBQ_JOB_REQUESTED, /* a worker must still stop the cancelled job, or run its undos */
+    JOBQ_SKIP_NOT_FOUND,
+    JOBQ_SKIP_WRONG_STATE,
+    JOBQ_SKIP_DUPLICATE, /* another job has its unique key */
+    JOBQ_SKIP_PENDING_UNDOS,
+    JOBQ_SKIP_REFUSED /* any other cause */
+} jobq_action_outcome;
+
+/* Returns a static name such as "changed" or "not_found". @since 0.1 */
+JOBQ_API const char *jobq_action_outcome_name(jobq_action_outcome outcome);
+
+/* The report on one job or flow. */
+typedef struct {
+    const char *id;
+    const char *name, *queue, *state; /* before the action; NULL if unknown */
+    jobq_action_outcome outcome;
+    bool is_skipped;    /* the outcome is a JOBQ_SKIP_* */
+    const char *reason; /* explains any outcome but JOBQ_JOB_CHANGED, for which it is NULL */
+} jobq_action_job;
+
+/* How many jobs the command line and the HTTP API name in their reports. */
+#define JOBQ_REPORTED_JOBS 20
+
 /* The parameters and the results of jobq_queue_apply. Zero-initialise it. */
 typedef struct {
     jobq_action_kind kind;
-    /* The ids of the jobs or flows to act on, or NULL to select jobs with the filter. With ids, the
-     * filter may have only a state. The actions use them as follows:
+    /* The ids of the jobs to act on, or NULL to select jobs with the filter. With ids, the filter
+     * may have only a state, and otherwise every state is selected that the action can change. A
+     * repeated id counts once.
      *
-     *     retry   takes dead and delayed jobs, unless the filter has a state
-     *     delete  takes dead and done jobs, unless the filter has a state
-     *     move    takes waiting and dead jobs, and counts any other id in `skipped`
-     *     cancel  calls jobq_queue_cancel for each id, and ignores those that are not found
-     *
-     * A cancellation by id allows neither a state nor a dry run. */
+     * The id of a flow cancels the flow, or retries or deletes its dead jobs. A retry leaves out
+     * the cancelled ones, and a deletion also removes the flow if it has finished. */
     const char *const *ids;
     size_t id_count;
-    /* An array of id_count elements, in which a retry or deletion stores a result code for each id.
-     * jobq_queue_partial_error turns the failures into one error message. */
-    int *results;
-    const char *step; /* a retry of one id runs the job again from this step (steps.h) */
-    const char *to;   /* the target queue of a move */
+    /* A retry of one dead job runs this step again, and those that began after it had ended. If
+     * several steps have the name, add a number: "send #2" is the second. */
+    const char *step;
+    const struct jobq_edit *edit; /* a retry of one job changes its arguments (sys/rerun.h) */
+    const char *to;               /* the target queue of a move */
 
     bool all;     /* allows an empty filter */
-    bool dry_run; /* only count the jobs */
+    bool dry_run; /* only report the jobs */
     bool fresh;   /* a retry discards the job's stored steps, so that they all run again */
     bool hard;    /* a cancellation interrupts and then kills a running handler */
     /* A deletion normally skips a job that may still have to undo its completed steps, for example
@@ -163,45 +186,35 @@ typedef struct {
      * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
-    /* How long the call may take; 0 = no limit. Three actions can take longer:
+    /* How long a call without ids may take; 0 = no limit. Two actions can take longer:
      * - A retry of jobs that have a group reads all selected jobs first, to keep their order.
-     * - A move reads all selected jobs of a queue first, for the same reason.
-     * - An erasure (see jobq_queue_apply) always runs to its end. */
+     * - A move reads all selected jobs of a queue first, for the same reason. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
+    /* Called once for each job that is counted below. It must not use the queue handle, and the
+     * strings are valid only during the call. */
+    void (*on_job)(void *user_data, const jobq_action_job *job);
     void *user_data;
 
     /* Output, also after an error: */
-    int64_t affected;
-    /* The members below are not set by a cancellation, retry or deletion with `ids`. */
-    int64_t skipped; /* matching jobs on which the action could not take effect */
-    /* A message for the user, or "". It gives each cause of skipping, an example and the remedy. */
+    int64_t affected, skipped;
+    /* The `reason` of one skipped job for each of the first four causes, or "". */
     char skip_reason[JOBQ_SKIP_REASON_SIZE];
-    /* If unique key conflicts were the only cause, the id of one skipped job. Otherwise "". */
-    char conflict_id[JOBQ_ID_SIZE];
     jobq_scan_result scan;
 } jobq_action;
 
-/* Applies an action to the jobs that match `filter`, which may be NULL. Each job is changed
- * atomically, but not all together: an interrupted action can be repeated.
+/* Applies an action to the jobs with action->ids, or to those that a scan with `filter` lists.
+ * `filter` may be NULL. Each job is changed, or skipped with a reason, as an unknown id is. Each
+ * change is atomic, but not all together: an interrupted action can be repeated.
  *
- * Jobs are retried in the order of their pushes.
+ * A cancellation, deletion or move by filter waits up to five seconds for a prefetched job to start
+ * or to return to its queue. A move needs about 250 bytes of memory per job of a queue, and returns
+ * JOBQ_EUNSUPPORTED on Redis Cluster. Rules F4, F7, F11 and L3 in doc/reference/behaviour.md have
+ * the details.
  *
- * A worker may have prefetched a waiting job, which is then reserved but has not started. A
- * cancellation, deletion or move waits up to five seconds for such a job to start or to return to
- * its queue. If neither happens, the job is skipped.
- *
- * A move keeps ids, due times and order. It needs about 150 bytes of memory per job of a queue, and
- * returns JOBQ_EUNSUPPORTED on Redis Cluster.
- *
- * A deletion with the state "any" and a tag, argument, group or search is an erasure, which removes
- * all data about someone, for example by the tag "user:42". It also deletes the matching jobs'
- * child jobs, their pending `failed` callbacks, and their results and errors in flows. It triggers
- * no callback. doc/reference/behaviour.md has the details of erasures (F10) and moves (F11).
- *
- * Returns 0 or an error code. JOBQ_EINVAL is returned before any change. JOBQ_EINCOMPLETE means
- * that jobs were skipped; a dry run only counts them. @since 0.1 */
+ * Returns 0, even if no job matches, or an error code. JOBQ_EINVAL is returned before any change.
+ * JOBQ_EINCOMPLETE means that jobs were skipped, or in a dry run would be. @since 0.1 */
 JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);
 
 /* Clears the queue `name`, of `n` bytes, as jobq_queue_clear does. Reads `progress` and
@@ -209,15 +222,6 @@ JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq
  * Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n,
                                    jobq_action *action);
-
-/* Cleans up the store by deleting, in this order:
- *
- * 1. the finished jobs whose retention has expired;
- * 2. the jobs that match `filter`, as jobq_queue_apply does, unless `deletion` is NULL;
- * 3. the pending `failed` callbacks of jobs that no longer exist.
- *
- * With deletion->dry_run, nothing is changed. Returns 0 or an error code. @since 0.1 */
-JOBQ_API int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion);
 
 JOBQ_END_DECLS
 #endif

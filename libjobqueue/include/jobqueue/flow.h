@@ -7,7 +7,7 @@
  * A large flow is stored in several chunks. If its producer stops before the last one, the flow is
  * "abandoned", and its members are cancelled.
  *
- * jobq_queue_cancel, jobq_queue_retry_dead_ids and jobq_queue_delete_ids accept a flow's id.
+ * jobq_queue_apply (filter.h) accepts a flow's id.
  */
 #ifndef JOBQUEUE_FLOW_H
 #define JOBQUEUE_FLOW_H
@@ -92,7 +92,7 @@ typedef enum {
     JOBQ_FLOW_RUNNING,
     JOBQ_FLOW_DONE,      /* all members are done */
     JOBQ_FLOW_FAILED,    /* a member failed and no other can run; a retry resumes the flow */
-    JOBQ_FLOW_CANCELLED, /* by jobq_queue_cancel or by on_failure=cancel; this is final */
+    JOBQ_FLOW_CANCELLED, /* by an operator or by on_failure=cancel; this is final */
     JOBQ_FLOW_ABANDONED, /* its creation was not completed; this is final */
     /* Its record is damaged or was written by a later version. Its members wait until the record
      * can be read or the flow is cancelled. The status has only the id, queue and creation time. */

@@ -174,7 +174,7 @@ JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
 /* Interruptions. The worker interrupts a handler with a Unix signal after a timeout (TIMEOUT), or
- * when the job must end at once (STOP). STOP follows jobq_queue_cancel with `hard`, a second
+ * when the job must end at once (STOP). STOP follows a cancellation with `hard`, a second
  * SIGTERM or SIGINT, or the end of the grace period of a shutdown (the option `drain`).
  * jobq_job_interrupted returns the reason once, and NONE otherwise; a binding turns it into an
  * exception. It is safe to call at any time.

@@ -232,15 +232,6 @@ enum { JOBQ_SIGNAL_JOB_ENDED = 1 };
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
                                jobq_step_value value, const char *key);
 
-/* Retries a dead job so that `step` runs again, along with the steps that began after it had ended.
- * If several steps have the name, add a number: "send #2" is the second.
- *
- * The other parameters and the result are those of jobq_queue_retry_dead_ids, which is all that
- * runs if `step` is NULL. With a step, `ids` must have exactly one id. Returns JOBQ_EINVAL if the
- * job has no such step. @since 0.1 */
-JOBQ_API int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
-                                            const char *step, unsigned flags, int *results);
-
 typedef enum {
     JOBQ_STEP_KIND_FUNCTION,
     JOBQ_STEP_KIND_SLEEP,

@@ -79,6 +79,11 @@ final class ActionIncomplete extends QueueException
 {
     public int $affected = 0;
     public int $skipped = 0;
+    /**
+     * Why each of the first 1000 jobs was skipped, by id. "duplicate" means that another job has its unique key.
+     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'refused'>
+     */
+    public array $reasons = [];
 }
 
 /** Queue::wait() timed out before the job finished. */

@@ -225,15 +225,8 @@ class AdminMethods(_core.Queue):
         A waiting job becomes dead with the reason "cancelled". For a running job,
         Job.is_cancelled() starts to return True; hard=True also interrupts it, like a timeout.
 
-        ids is one id or an iterable. The id of a flow cancels all of its members, and counts as
-        one. An id that is unknown, or whose job has ended, is not counted and is no error. Raises
-        ValueError if the selection is missing, if ids is empty, or if ids is given with any
-        argument other than `hard`.
-
-        A filter (see jobs()) selects running jobs only with the state "reserved" or "any". dry_run
-        only counts the jobs. Jobs that are pushed meanwhile are left alone, and an interrupted call
-        can be repeated. It waits up to five seconds for jobs that a worker has reserved but may not
-        have started, and raises ActionIncomplete if some remain.
+        The arguments and exceptions are as in retry(). The id of a flow cancels all of its members,
+        and counts as one. A filter selects running jobs only with the state "running" or "any".
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
@@ -263,14 +256,9 @@ class AdminMethods(_core.Queue):
         discards them. With one id, step="charge" runs that step and all later ones again.
 
         Raises ValueError if the selection is missing, ids is empty, or ids is given with a filter
-        other than `state`. If some jobs cannot be retried, the others still are, and the call then
-        raises one of these:
-
-        - NotFound, which lists the failed ids.
-        - DuplicateJob, if the only cause is that other jobs own their unique keys. It has the id of
-          the job that owns the first key.
-        - ActionIncomplete, or ValueError with ids, if a retry is pointless. For example, the job's
-          flow is cancelled, or the stored failure of a step would fail the job again.
+        other than `state`. Raises ActionIncomplete if jobs were skipped, or in a dry run would be,
+        after the others were changed. An unknown id is skipped too. Jobs that are pushed meanwhile
+        are left alone, and an interrupted call can be repeated.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
@@ -288,20 +276,38 @@ class AdminMethods(_core.Queue):
         without_undo: bool = False,
         **filter: Unpack[Filter],
     ) -> int:
-        """Deletes jobs without running failure hooks. Arguments and result are as in retry().
+        """Deletes jobs with their steps, logs, results and summaries. No failure hook runs.
 
-        Without a state, a filter selects dead and cancelled jobs, while an id may name any finished
-        job or flow.
+        The arguments, result and exceptions are as in retry(). Without a state, a filter selects
+        dead and cancelled jobs, and an id a job in any state or a finished flow.
 
-        Running jobs and jobs with pending undos stay. The call then deletes the rest and raises
-        ActionIncomplete. without_undo=True deletes a job despite its undos, which then never run.
-
-        With older_than, the call also deletes the done jobs and flows whose retention has expired,
-        but does not count them.
+        Running jobs and jobs with pending undos are skipped. without_undo=True deletes a job
+        despite its undos, which then never run.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
             "delete", ids, queue, state, *_filter_values(filter), all, dry_run, without_undo
+        )
+
+    def move(
+        self,
+        ids: str | Iterable[str] | None = None,
+        *,
+        to: str,
+        queue: str | None = None,
+        state: State | str | None = None,
+        all: bool = False,
+        dry_run: bool = False,
+        **filter: Unpack[Filter],
+    ) -> int:
+        """Moves jobs to the queue `to`. They keep their ids, due times and order.
+
+        The other arguments, the result and the exceptions are as in retry(). Without a state, a
+        filter selects waiting jobs, and an id a waiting or dead job.
+        """
+        ids = [ids] if isinstance(ids, str) else ids
+        return self._administer(
+            "move", ids, queue, state, *_filter_values(filter), all, dry_run, to
         )
 
     # ---- limits ------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ cancelled or gives up, which means that it calls fail() or does not catch the fa
 """
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -80,10 +80,13 @@ class ActionIncomplete(QueueError):
     """An action, such as a retry by filter, took effect only in part.
 
     It changed `affected` jobs and left `skipped`. The message gives the reason and the remedy.
+    `reasons` maps the ids of the first 1000 skipped jobs to "not_found", "wrong_state", "duplicate"
+    (another job has the unique key), "pending_undos" or "refused".
     """
 
     affected: int = 0
     skipped: int = 0
+    reasons: Mapping[str, str] = {}
 
 
 class LeaseLost(QueueError):

@@ -472,6 +472,7 @@ class Queue(AdminMethods):
     ajobs = _async_variant(AdminMethods.jobs)
     aretry = _async_variant(AdminMethods.retry)
     adelete = _async_variant(AdminMethods.delete)
+    amove = _async_variant(AdminMethods.move)
     apause = _async_variant(AdminMethods.pause)
     aresume = _async_variant(AdminMethods.resume)
     arestart_workers = _async_variant(AdminMethods.restart_workers)

@@ -7,6 +7,7 @@
 #include <jobqueue/jobqueue.h>
 #include <jobqueue/sys/admin.h>
 
+#include "harness/actions.h"
 #include "store.h"
 #include "util/alloc.h"
 
@@ -107,73 +108,54 @@ static void resolves_dead_jobs_by_id(void **state)
 {
     jobq_queue *queue = *state;
     char id[JOBQ_ID_SIZE];
-    /* 7 is not a valid result, so it reveals entries that the call did not set. */
-    int results[3] = {7, 7, 7};
+    const char *const ids[] = {id, "unknown", ""};
     jobq_job *job;
 
     create_dead_job(queue, "a", id);
-    {
-        const char *const ids[] = {id, "unknown", ""};
+    for (int dry_run = 1; dry_run >= 0; dry_run--) {
+        jobq_action retry = {
+            .kind = JOBQ_ACTION_RETRY, .ids = ids, .id_count = 3, .dry_run = dry_run};
 
-        assert_int_equal(
-            assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3, JOBQ_RETRY_DRY_RUN, results)), 1);
-        assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* a dry run changes nothing */
-        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3,
-                                                             /* flags */ 0, results)),
-                         1);
-        assert_int_equal(results[0], 0);
-        assert_int_equal(results[1], JOBQ_ENOTFOUND);
-        assert_int_equal(results[2], JOBQ_ENOTFOUND);
-        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 1,
-                                                             /* flags */ 0, results)),
-                         0); /* the job is no longer dead */
-        job = reserve(queue);
-        assert_string_equal(jobq_job_id(job), id);
-        assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
-        assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                                         /* dry_run */ false, NULL)),
-                         0); /* a running job is not deleted */
-        assert_ok(jobq_job_fail(job));
-        jobq_job_free(job);
-        assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                                         /* dry_run */ false, NULL)),
-                         1);
+        assert_code(jobq_queue_apply(queue, NULL, &retry), JOBQ_EINCOMPLETE);
+        assert_int_equal(retry.affected, 1);
+        assert_int_equal(retry.skipped, 2);
+        assert_int_equal(stat(queue, JOBQ_STAT_DEAD), dry_run);
     }
+    assert_int_equal(jobq_test_retry_dead(queue, id), 0);
+    assert_error_contains("it is ready");
+    job = reserve(queue);
+    assert_string_equal(jobq_job_id(job), id);
+    assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
+    assert_int_equal(jobq_test_delete_dead(queue, id), 0);
+    assert_error_contains("it is running");
+    assert_ok(jobq_job_fail(job));
+    jobq_job_free(job);
+    assert_int_equal(jobq_test_delete_dead(queue, id), 1);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }
 
-/* Rule F4: a repeated id is processed once, even if it appears in different batches. */
+/* Rule F7: a repeated id is processed once, even if it appears in different batches. */
 static void resolves_repeated_id_once(void **state)
 {
-    enum { JOBS = 1203 };
+    enum { JOBS = 1203, UNKNOWN = 600 };
     static const char *ids[JOBS];
     static char unknown[JOBS][16];
-    static int results[JOBS];
     jobq_queue *queue = *state;
     char id[JOBQ_ID_SIZE];
 
     create_dead_job(queue, "a", id);
     for (int i = 0; i < JOBS; i++) {
-        snprintf(unknown[i], sizeof(unknown[i]), "u%d", i % 600);
+        snprintf(unknown[i], sizeof(unknown[i]), "u%d", i % UNKNOWN);
         ids[i] = i % 401 == 0 ? id : unknown[i]; /* indexes 0, 401, 802 */
-        results[i] = 7;
     }
-    assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, JOBS, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                                     /* dry_run */ true, results)),
-                     1);
-    assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, JOBS, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                                     /* dry_run */ false, results)),
-                     1);
-    for (int i = 0; i < JOBS; i++) {
-        /* Only the first occurrence of an unknown id reports an error. The dead job takes indexes 0
-         * and 401, so "u0" and "u401" first occur 600 entries later. */
-        bool first = i == 0 || (i % 401 != 0 && i < 600) || i == 600 || i == 600 + 401;
+    for (int dry_run = 1; dry_run >= 0; dry_run--) {
+        jobq_action deletion = {
+            .kind = JOBQ_ACTION_DELETE, .ids = ids, .id_count = JOBS, .dry_run = dry_run};
 
-        assert_int_equal(results[i], i != 0 && first ? JOBQ_ENOTFOUND : 0);
+        assert_code(jobq_queue_apply(queue, NULL, &deletion), JOBQ_EINCOMPLETE);
+        assert_int_equal(deletion.affected, 1);
+        assert_int_equal(deletion.skipped, UNKNOWN);
     }
-    assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, JOBS,
-                                                         /* flags */ 0, NULL)),
-                     0);
 }
 
 static int abort_after_first_page(void *user_data, int64_t done)

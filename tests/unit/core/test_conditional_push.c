@@ -13,6 +13,7 @@
 #include <jobqueue/sys/binding.h>
 
 #include "core/job/statement.h"
+#include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"
 
@@ -267,7 +268,7 @@ static void deduplicates_idempotent_push(void **state)
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) > 0);
     jobq_info_free(info);
     advance_clock(61000);
-    assert_ok(jobq_queue_prune(queue, NULL, NULL));
+    assert_ok(jobq_test_purge_expired(queue));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* the id has expired */
     advance_clock(-61000);
     jobq_message_free(m);

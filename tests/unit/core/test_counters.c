@@ -11,6 +11,7 @@
 
 #include "core/queue.h"
 #include "driver/store.h"
+#include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -158,9 +159,7 @@ static void preserves_enqueue_time(void **state)
     expect_pushed_at(queue, pushed_at, 60000, JOBQ_OUTCOME_RELEASED);
     expect_pushed_at(queue, pushed_at, 120000, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     ids[0] = id;
-    assert_int_equal(assert_ok((int)jobq_queue_retry_dead_ids(queue, ids, 1,
-                                                              /* flags */ 0, NULL)),
-                     1);
+    assert_int_equal(assert_ok((int)jobq_test_retry_dead(queue, ids[0])), 1);
     expect_pushed_at(queue, pushed_at, 180000, JOBQ_OUTCOME_DONE);
 }
 

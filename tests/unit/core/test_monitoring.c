@@ -10,6 +10,7 @@
 
 #include "core/queue.h"
 #include "core/worker_status.h"
+#include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -172,8 +173,8 @@ static void invalid_id_is_not_found(void **state)
 {
     jobq_info *info;
 
-    assert_code(jobq_queue_cancel(*state, "no such id", 10, /* force */ false), JOBQ_ENOTFOUND);
-    assert_code(jobq_queue_cancel(*state, NULL, 0, /* force */ false), JOBQ_ENOTFOUND);
+    assert_int_equal(jobq_test_cancel(*state, "no such id", /* hard */ false), JOBQ_SKIP_NOT_FOUND);
+    assert_int_equal(jobq_test_cancel(*state, NULL, /* hard */ false), JOBQ_SKIP_NOT_FOUND);
     assert_code(jobq_queue_find(*state, "no such id", 10, &info), JOBQ_ENOTFOUND);
 }
 

@@ -16,6 +16,7 @@
 #include "core/job/job.h"
 #include "core/queue.h"
 #include "driver/store.h"
+#include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -337,8 +338,7 @@ static void cancels_reserved_jobs(void **state)
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
     assert_false(jobq_job_is_cancelled(job));
-    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ false)),
-                     JOBQ_CANCEL_PENDING);
+    assert_int_equal(assert_ok(jobq_test_cancel(queue, id, /* hard */ false)), JOBQ_JOB_REQUESTED);
     jobq__clock_shift(900, 900); /* cancellation is polled about once a second */
     assert_true(jobq_job_is_cancelled(job));
     assert_false(jobq_job_is_lost(job));
@@ -350,7 +350,8 @@ static void cancels_reserved_jobs(void **state)
     push(queue, "n", NULL, NULL, NULL);
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ true));
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ true), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     assert_ok(
         jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1)); /* without polling */
     jobq_job_free(job);
@@ -370,13 +371,12 @@ static void failure_hooks_are_hidden(void **state)
     char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
-    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ false)),
-                     JOBQ_CANCELLED);
+    assert_int_equal(assert_ok(jobq_test_cancel(queue, id, /* hard */ false)), JOBQ_JOB_CHANGED);
     assert_ok(jobq__store_list(queue->store, &l));
     assert_int_equal(hooks.count, 1);
     hook = hooks.first->id;
     assert_code(jobq_queue_find(queue, hook.p, hook.n, &info), JOBQ_ENOTFOUND);
-    assert_code(jobq_queue_cancel(queue, hook.p, hook.n, /* force */ true), JOBQ_ENOTFOUND);
+    assert_int_equal(jobq_test_cancel(queue, hook.p, /* hard */ true), JOBQ_SKIP_NOT_FOUND);
     assert_error_contains("no waiting or running job has the id");
     assert_int_equal(stat(queue, JOBQ_STAT_CANCELLED), 1);
     jobq__batch_free(&hooks);

@@ -6,6 +6,7 @@
  * id "p" and is in the queue "default". A child is written as "name" or "name@queue". It returns
  * its name, unless that is `failing`.
  */
+#include "harness/actions.h"
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
@@ -206,7 +207,8 @@ static void advance(int64_t ms)
 
 static void cancel(const char *id)
 {
-    assert_true(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false) >= 0);
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
 }
 
 /* The retry is refused, but one that has checked the call just before its end reaches the store. */
@@ -216,15 +218,17 @@ static void retry_unwanted_child(const char *id)
     int result;
     jobq_update_params update = {JOBQ_UPDATE_RETRY, .ids = &slice, .count = 1, .results = &result};
 
-    assert_int_equal(jobq_queue_retry_dead_ids(queue, &id, 1, /* flags */ 0, &result), 0);
-    assert_int_equal(result, JOBQ_EINVAL);
+    assert_int_equal(jobq_test_apply(queue, id, (jobq_action){.kind = JOBQ_ACTION_RETRY}),
+                     JOBQ_SKIP_REFUSED);
     assert_ok(jobq__store_update_jobs(queue->store, &update));
     assert_int_equal(result, 0);
 }
 
-static void retry(const char *id, unsigned flags)
+static void retry(const char *id, bool fresh)
 {
-    assert_int_equal(jobq_queue_retry_dead_ids(queue, &id, 1, flags, NULL), 1);
+    const jobq_action action = {.kind = JOBQ_ACTION_RETRY, .fresh = fresh};
+
+    assert_int_equal(jobq_test_count_changed(queue, id, "dead", action), 1);
 }
 
 static int64_t backlog(const char *name)
@@ -305,7 +309,7 @@ static void test_parent_wakes_once_with_all_results_in_order(void **state)
     assert_json(children[2].value, "\"three\"");
     assert_string_equal(children[1].child_id, jobq_message_id(messages[1]));
     die(job);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     job = resume(JOBQ_STEP_DONE);
     assert_json(children[1].value, "\"two\"");
     done(job);
@@ -380,7 +384,7 @@ static void test_paused_parent_outlasts_the_flow(void **state)
     run_children("a");
     assert_true(count_flow_keys() > 0);
     advance(2 * DAY_MS);
-    assert_ok(jobq_queue_prune(queue, NULL, NULL));
+    assert_ok(jobq_test_purge_expired(queue));
     assert_int_equal(count_flow_keys(), 0);
     assert_ok(jobq_queue_resume(queue, "default", strlen("default")));
     job = resume(JOBQ_STEP_DONE);
@@ -517,7 +521,7 @@ static void test_retry_continues_only_the_failed_children(void **state)
     assert_json(children[0].value, "\"good\"");
     retry_unwanted_child(children[1].child_id); /* it must not run twice */
     die(job);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     failing = "";
     assert_null(reserve("a"));
     suspend(reserve("default"));
@@ -561,7 +565,7 @@ static void test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run(vo
     advance(MINUTE_MS + 1000);
     assert_null(reserve("default"));
     assert_int_equal(backlog("a"), 0);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     suspend(reserve("default"));
     done(charge(JOBQ_STEP_DONE));
     done(resume(JOBQ_STEP_DONE));
@@ -580,7 +584,7 @@ static void test_crash_at_any_store_call_of_a_retry_continues_the_children(void 
         suspend(push_parent());
         run_children("a");
         die(resume(JOBQ_STEP_FAILED));
-        retry("p", /* flags */ 0);
+        retry("p", /* fresh */ false);
         failing = "";
         crashed = run_with_crash(reserve("default"), call_number);
         assert_int_equal(children_run, 4);
@@ -603,7 +607,7 @@ static void test_retry_finds_a_child_whose_queue_changed_before_its_push(void **
     suspend(reserve("default"));
     assert_int_equal(run_children("b"), 1);
     die(resume(JOBQ_STEP_FAILED));
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     failing = "";
     suspend(reserve("default"));
     assert_int_equal(run_children("b"), 1);
@@ -630,7 +634,7 @@ static void test_timeout_cancels_the_children_and_a_retry_waits_for_their_end(vo
     die(job);
     assert_null(reserve("default"));
     assert_int_equal(backlog("c"), 0);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     suspend(reserve("default"));
     assert_ok(jobq_job_release(slow, 0));
     jobq_job_free(slow);
@@ -649,7 +653,7 @@ static void assert_fails_with(const char *reason)
     assert_string_equal(step.error_class, reason);
     die(job);
     advance(1);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     if (strcmp(reason, "cancelled") == 0)
         retry(jobq_message_id(messages[0]), /* flags */ 0);
     suspend(reserve("default"));
@@ -678,10 +682,10 @@ static void test_every_end_of_a_child_wakes_the_parent(void **state)
     die(resume(JOBQ_STEP_FAILED)); /* a deleted child is not pushed again */
     advance(2 * DAY_MS);
     assert_null(reserve("default"));
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     die(resume(JOBQ_STEP_FAILED)); /* nor after its flow has expired */
     assert_int_equal(backlog("a"), 0);
-    retry("p", JOBQ_RETRY_FRESH);
+    retry("p", /* fresh */ true);
     suspend(reserve("default"));
     assert_ok(jobq__store_clear(queue->store, &clear)); /* by a process that then dies */
     assert_null(reserve("default"));
@@ -727,7 +731,7 @@ static void test_child_cannot_join_the_ordered_group_of_its_parent(void **state)
     die(job);
 
     assert_ok(try_limit(queue, "default", "g", "ordered=false"));
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     suspend(reserve("default"));
     run_child(reserve("default"));
     run_child(reserve("default"));
@@ -760,7 +764,7 @@ static void test_results_that_are_too_large_fail_the_call_but_do_not_run_again(v
         assert_int_equal(children[fitting].state, JOBQ_STEP_DONE);
         assert_has(children[fitting + 1].error_message, "must not exceed 4194304 bytes");
         die(job);
-        retry("p", /* flags */ 0);
+        retry("p", /* fresh */ false);
         suspend(reserve("default"));
     }
     assert_int_equal(backlog("a"), 0);
@@ -837,7 +841,7 @@ static void test_cancelling_the_parent_cancels_its_descendants(void **state)
     done(call_grandchild(JOBQ_STEP_SUSPENDED));
     cancel("p");
     assert_int_equal(backlog("a") + backlog("b"), 0);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     suspend(reserve("default"));
     done(call_grandchild(JOBQ_STEP_SUSPENDED));
     assert_int_equal(run_children("b") + run_children("c"), 1);
@@ -857,10 +861,10 @@ static void test_children_do_not_start_without_their_parent(void **state)
     suspend(push_parent());
     assert_ok(jobq__store_cancel(queue->store, &bury));
     assert_int_equal(run_children("a"), 0);
-    retry("p", /* flags */ 0);
+    retry("p", /* fresh */ false);
     suspend(reserve("default"));
     assert_ok(jobq__store_cancel(queue->store, &bury));
-    retry("p", JOBQ_RETRY_FRESH);
+    retry("p", /* fresh */ true);
     suspend(reserve("default"));
     assert_int_equal(run_children("a"), 2);
     done(resume(JOBQ_STEP_DONE));
@@ -880,10 +884,7 @@ static void test_flow_of_a_deleted_parent_goes_away_with_its_dead_children(void 
         advance(DAY_MS + 1);
         assert_null(reserve("default"));
         assert_int_equal(backlog("a"), 0);
-        assert_int_equal(jobq_queue_delete_ids(queue, (const char *[]){flow}, 1,
-                                               JOBQ_STATE_BIT(JOBQ_DEAD), /* dry_run */ false,
-                                               NULL),
-                         day == 0 ? 2 : 0);
+        assert_int_equal(jobq_test_delete_dead(queue, flow), day == 0 ? 2 : 0);
     }
     assert_int_equal(count_flow_keys(), 0);
 }
@@ -894,9 +895,8 @@ static void test_deleting_the_parent_cancels_its_children(void **state)
     (void)state;
     add("x@a", 2);
     suspend(push_parent());
-    assert_int_equal(jobq_queue_delete_ids(queue, (const char *[]){"p"}, 1, JOBQ_ANY_STATE,
-                                           /* dry_run */ false, NULL),
-                     1);
+    assert_int_equal(jobq_test_apply(queue, "p", (jobq_action){.kind = JOBQ_ACTION_DELETE}),
+                     JOBQ_JOB_CHANGED);
     assert_int_equal(backlog("a"), 0);
 }
 

@@ -5,6 +5,7 @@
  * The tests run jobs with jobq_queue_reserve, which also runs the coordinator. A job is written as
  * "name" or "name@queue". The trace lists the names of the jobs that ran, in order.
  */
+#include "harness/actions.h"
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
@@ -200,13 +201,12 @@ static size_t count_keys(const char *name, jobq__key_kind kind)
 
 static int64_t retry_dead(void)
 {
-    return jobq_queue_retry_dead_ids(queue, &(const char *){id}, 1, /* flags */ 0, NULL);
+    return jobq_test_retry_dead(queue, id);
 }
 
 static int64_t delete_dead(void)
 {
-    return jobq_queue_delete_ids(queue, &(const char *){id}, 1, JOBQ_STATE_BIT(JOBQ_DEAD), false,
-                                 NULL);
+    return jobq_test_delete_dead(queue, id);
 }
 
 /* ---- order and results ----------------------------------------------------------------------- */
@@ -415,12 +415,13 @@ static void test_cancellation_is_final(void **state)
     assert_ok(try_add("child", "child", "running", NULL));
     commit();
     running = reserve("default");
-    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_REQUESTED);
     assert_status("cancelled 1 0 0 3");
     assert_runs("");
     finish(running, NULL);
     assert_runs("finally");
-    assert_error(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_ENOTFOUND, "finished");
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_SKIP_WRONG_STATE);
+    assert_error_contains("finished");
     assert_int_equal(retry_dead(), 0);
     assert_runs("");
     assert_status("cancelled 0 1 0 3");
@@ -444,8 +445,7 @@ static void test_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
     assert_runs("catch finally");
     assert_int_equal(retry_dead(), 1);
     assert_runs("catch");
-    assert_int_equal(
-        jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, /* flags */ 0, NULL), 0);
+    assert_int_equal(jobq_test_retry_dead(queue, member), 0);
     /* A retry that has checked the flow just before its cancellation reaches the store. */
     assert_ok(jobq__store_update_jobs(
         queue->store,
@@ -904,7 +904,7 @@ static void test_unreadable_flow_can_be_cancelled(void **state)
     commit();
     toggle_damage(&d);
     assert_runs("");
-    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCELLED);
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED);
     advance(MINUTE_MS);
     assert_runs("");
     assert_status("cancelled 0 0 0 0");
@@ -969,7 +969,7 @@ static void test_doctor_names_a_flow_that_has_missed_an_event(void **state)
     toggle_damage(&d);
     assert_diagnosis("cannot complete: its count of members is damaged");
     toggle_damage(&d);
-    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCELLED);
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED);
     assert_runs("");
     assert_int_equal(count_findings(), 0);
 }
@@ -1017,14 +1017,14 @@ static void test_doctor_names_a_flow_that_nothing_can_advance(void **state)
     assert_int_equal(count_findings(), 0);
     advance(2 * MINUTE_MS);
     assert_diagnosis("its queues have no jobs");
-    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_REQUESTED);
     assert_int_equal(count_findings(), 0);
     toggle_damage(&(damage){.key = summary_key});
     assert_diagnosis("is damaged or was written by a later version");
 }
 
 /* rule V9 */
-static void test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker(void **state)
+static void test_expired_flow_of_a_queue_without_a_worker_can_be_deleted(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_CHAIN);
@@ -1033,7 +1033,8 @@ static void test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker(void 
     assert_runs("x then finally");
     advance(2 * DAY_MS);
     assert_diagnosis("has expired");
-    assert_int_equal(jobq_queue_prune(queue, NULL, NULL), 0);
+    assert_int_equal(jobq_test_apply(queue, id, (jobq_action){.kind = JOBQ_ACTION_DELETE}),
+                     JOBQ_JOB_CHANGED);
     assert_int_equal(count_keys("a", JOBQ__KEY_FLOW) + count_keys("a", JOBQ__KEY_FLOW_DATA), 0);
 }
 
@@ -1130,7 +1131,8 @@ static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
 
 static int64_t delete_any(const char *job_or_flow, bool dry_run)
 {
-    return jobq_queue_delete_ids(queue, &job_or_flow, 1, JOBQ_ANY_STATE, dry_run, NULL);
+    return jobq_test_count_changed(queue, job_or_flow, "any",
+                                   (jobq_action){.kind = JOBQ_ACTION_DELETE, .dry_run = dry_run});
 }
 
 static void test_deleted_member_fails_its_flow_without_a_worker_for_its_queue(void **state)
@@ -1204,7 +1206,7 @@ int main(void)
         TEST(test_damaged_result_is_not_returned),
         TEST(test_doctor_names_a_flow_that_waits_for_a_worker),
         TEST(test_doctor_names_a_flow_that_nothing_can_advance),
-        TEST(test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker),
+        TEST(test_expired_flow_of_a_queue_without_a_worker_can_be_deleted),
         TEST(test_members_of_a_graph_keep_their_dependencies),
         TEST(test_members_are_listed_in_pages),
         TEST(test_members_of_a_batch_are_found_by_their_jobs),

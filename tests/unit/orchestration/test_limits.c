@@ -6,6 +6,7 @@
  */
 #include "core/queue.h"
 #include "driver/store.h"
+#include "harness/actions.h"
 #include "orchestration/coordinator/round.h"
 #include "unit/core/limit_options.h"
 #include "unit/core/store.h"
@@ -543,7 +544,8 @@ static void test_busy_group_gets_its_share_of_a_rate(void **state)
         assert_int_equal(count_letter(run_jobs(*state, 10), 'm'), 1);
         assert_ok(jobq_queue_advance_time(*state, 61000));
     }
-    assert_code(jobq_queue_cancel(*state, id, strlen(id), false), JOBQ_ENOTFOUND); /* it has run */
+    assert_int_equal(jobq_test_cancel(*state, id, /* hard */ false),
+                     JOBQ_SKIP_NOT_FOUND); /* it has run */
 }
 
 /* Rule U10. */

@@ -14,6 +14,7 @@
 #include <poll.h>
 
 #include "driver/store.h"
+#include "harness/actions.h"
 #include "harness/scripted.h"
 #include "orchestration/steps/record.h"
 #include "unit/core/limit_options.h"
@@ -181,12 +182,11 @@ static void assert_dead(const char *reason)
     jobq_info_free(info);
 }
 
-static void retry_dead(unsigned flags)
+static void retry_dead(bool fresh)
 {
-    const char *const ids[] = {id};
-    int result;
+    const jobq_action action = {.kind = JOBQ_ACTION_RETRY, .fresh = fresh};
 
-    assert_int_equal(jobq_queue_retry_dead_ids(queue, ids, 1, flags, &result), 1);
+    assert_int_equal(jobq_test_count_changed(queue, id, "dead", action), 1);
     assert_true(run());
 }
 
@@ -307,7 +307,7 @@ static void test_retry_continues_from_the_checkpoint(void **state)
     assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
     run_again();
     assert_ok(jobq_job_fail(job));
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
     assert_value("300");
     assert_int_equal(throw_error(NULL), JOBQ_STEP_SUSPENDED);
@@ -358,22 +358,25 @@ static void test_retry_reopens_only_the_step_that_ended_the_job(void **state)
     fail_step("ship");
     begin("refund"); /* it may have had its effect, although it is not stored */
     assert_ok(jobq_job_fail(job));
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
     assert_int_equal(wait_for(0), JOBQ_STEP_TIMED_OUT);
     assert_ok(jobq_job_fail(job));
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
     assert_int_equal(wait_for(HOUR_MS), JOBQ_STEP_SUSPENDED);
 }
 
-static int64_t retry_from(const char *name, unsigned flags)
+static int64_t retry_from(const char *name, bool dry_run)
 {
-    int result = 0;
-    const int64_t rc =
-        jobq_queue_retry_from_step(queue, (const char *[]){id}, 1, name, flags, &result);
+    jobq_action action = {.kind = JOBQ_ACTION_RETRY,
+                          .ids = (const char *[]){id},
+                          .id_count = 1,
+                          .step = name,
+                          .dry_run = dry_run};
+    const int rc = jobq_queue_apply(queue, NULL, &action);
 
-    return result < 0 ? jobq_queue_partial_error(queue, (const char *[]){id}, 1, &result) : rc;
+    return rc < 0 ? rc : action.affected;
 }
 
 /* Rule S16. */
@@ -385,16 +388,16 @@ static void test_retry_is_refused_only_if_a_handled_failure_ended_the_job(void *
     assert_runs("alert", "1");
     jobq_job_set_error(job, NULL, 0, "unrelated", 9, NULL, 0, NULL, 0);
     assert_ok(jobq_job_fail(job));
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
     jobq_job_set_error(job, NULL, 0, NULL, 0, step.error_where, strlen(step.error_where), NULL, 0);
     assert_ok(jobq_job_fail(job));
     jobq_action retry = {.kind = JOBQ_ACTION_RETRY, .all = true};
     assert_code(jobq_queue_apply(queue, NULL, &retry), JOBQ_EINCOMPLETE);
     assert_int_equal(retry.affected, 0);
-    assert_int_equal(retry_from(NULL, 0), JOBQ_EINVAL);
+    assert_int_equal(retry_from(NULL, /* dry_run */ false), JOBQ_EINCOMPLETE);
     assert_error_contains("after step \"ship\" failed");
-    assert_int_equal(retry_from("ship", 0), 1);
+    assert_int_equal(retry_from("ship", /* dry_run */ false), 1);
     assert_true(run());
     assert_runs("ship", "1");
     assert_runs("alert", "1");
@@ -410,13 +413,14 @@ static void test_retry_from_a_step_discards_the_later_ones(void **state)
     assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
     for (int i = 0; i < JOBQ_ATTACHMENT_MAX_WRITES; i++)
         assert_runs("later", "3");
-    assert_int_equal(retry_from("send #1", 0), JOBQ_ENOTFOUND); /* it is not dead */
+    assert_int_equal(retry_from("send #1", /* dry_run */ false),
+                     JOBQ_ENOTFOUND); /* it is not dead */
     assert_ok(jobq_job_fail(job));
-    assert_int_equal(retry_from("sent", 0), JOBQ_EINVAL);
-    assert_int_equal(retry_from("send", 0), JOBQ_EINVAL);
+    assert_int_equal(retry_from("sent", /* dry_run */ false), JOBQ_EINCOMPLETE);
+    assert_int_equal(retry_from("send", /* dry_run */ false), JOBQ_EINCOMPLETE);
     assert_error_contains("\"send #2\"");
-    assert_int_equal(retry_from("send #1", JOBQ_RETRY_DRY_RUN), 1);
-    assert_int_equal(retry_from("send #2", 0), 1);
+    assert_int_equal(retry_from("send #1", /* dry_run */ true), 1);
+    assert_int_equal(retry_from("send #2", /* dry_run */ false), 1);
     assert_listing("send#0 function done; go#0 wait done; ");
 }
 
@@ -660,15 +664,12 @@ static void test_late_reply_does_not_shorten_a_sleep(void **state)
 /* Rule F4. */
 static void test_sleeping_job_cannot_be_run_now(void **state)
 {
-    int result;
-
     (void)state;
     start("tries", "1");
     sleep_for(HOUR_MS);
     end_suspended();
-    assert_int_equal(
-        jobq_queue_run_now(queue, (const char *[]){id}, 1, /* dry_run */ false, &result), 0);
-    assert_code(jobq_queue_partial_error(queue, (const char *[]){id}, 1, &result), JOBQ_EINVAL);
+    assert_int_equal(jobq_test_apply(queue, id, (jobq_action){.kind = JOBQ_ACTION_RETRY}),
+                     JOBQ_SKIP_REFUSED);
     assert_error_contains("a step has suspended it");
 }
 
@@ -780,18 +781,20 @@ static void test_cancelled_job_keeps_its_steps_for_a_retry(void **state)
     start(NULL, NULL);
     assert_runs("a", "1");
     wait_for(-1);
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     end_suspended();
     assert_false(run());
     assert_dead("cancelled");
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_stored("a", "1");
     wait_for(-1);
     end_suspended();
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     send_signal("2");
     assert_dead("cancelled");
-    retry_dead(0);
+    retry_dead(/* fresh */ false);
     assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
 }
 
@@ -799,7 +802,8 @@ static void test_cancelled_job_stops_at_its_next_step(void **state)
 {
     (void)state;
     start(NULL, NULL);
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     wait_until(jobq_job_is_cancelled(job));
     begin("a");
     end_suspended();
@@ -882,7 +886,8 @@ static void test_chain_waits_for_a_suspended_member(void **state)
     assert_string_equal(jobq_job_name(job, NULL), "second");
     wait_for(-1);
     end_suspended();
-    assert_ok(jobq_queue_cancel(queue, jobq_flow_id(flow), strlen(jobq_flow_id(flow)), false));
+    assert_in_range(jobq_test_cancel(queue, jobq_flow_id(flow), /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     assert_false(run());
     assert_dead("cancelled"); /* it has started, so it is not deleted */
     jobq_flow_free(flow);
@@ -1087,7 +1092,7 @@ static void test_fresh_retry_recovers_from_a_damaged_record(void **state)
                 JOBQ_EPAYLOAD);
     assert_listing("b#0 function failed; go#0 signal failed; a#0 function done; ");
     assert_ok(jobq_job_fail(job));
-    retry_dead(JOBQ_RETRY_FRESH);
+    retry_dead(/* fresh */ true);
     assert_listing("");
     assert_runs("b", "2");
 }

@@ -10,6 +10,7 @@
  *
  * The trace has the letter of each function that starts, and the capital letter for its undo.
  */
+#include "harness/actions.h"
 #include "unit/core/store.h"
 
 #include <ctype.h>
@@ -175,21 +176,22 @@ static void assert_done(const char *expected_trace)
     assert_int_equal(jobq_queue_find(queue, id, strlen(id), &info), JOBQ_ENOTFOUND);
 }
 
-static int64_t try_retry(const char *step, unsigned flags)
+static int64_t try_retry(const char *step, bool fresh)
 {
-    return jobq_queue_retry_from_step(queue, (const char *[]){id}, 1, step, flags, NULL);
+    return jobq_test_count_changed(
+        queue, id, "dead", (jobq_action){.kind = JOBQ_ACTION_RETRY, .step = step, .fresh = fresh});
 }
 
-static void retry(const char *failing_functions, const char *step, unsigned flags)
+static void retry(const char *failing_functions, const char *step, bool fresh)
 {
     failing = failing_functions;
-    assert_int_equal(try_retry(step, flags), 1);
+    assert_int_equal(try_retry(step, fresh), 1);
     work();
 }
 
 static void cancel(void)
 {
-    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_REQUESTED);
 }
 
 /* ---- giving up ------------------------------------------------------------------------------- */
@@ -215,7 +217,7 @@ static void test_steps_before_a_commit_are_neither_undone_nor_repeated(void **st
     (void)state;
     start("a.bn", "n");
     assert_dead("abnnB", "not_retryable");
-    retry("", NULL, 0);
+    retry("", NULL, /* fresh */ false);
     assert_done("bn");
 }
 
@@ -234,7 +236,7 @@ static void test_retention_spares_a_job_with_pending_undos(void **state)
     (void)state;
     queue->conf->s.keep_dead_ms = 1000;
     start("a!", "");
-    assert_ok(jobq_queue_prune(queue, NULL, NULL));
+    assert_ok(jobq_test_purge_expired(queue));
     assert_dead("a", "not_retryable");
 }
 
@@ -245,7 +247,7 @@ static void test_lost_reply_to_any_write_loses_no_undo(void **state)
         writes = 0;
         start("abn", "n");
         assert_dead("abnnBA", "not_retryable");
-        retry("", NULL, 0);
+        retry("", NULL, /* fresh */ false);
         assert_done("abn");
     }
 }
@@ -281,7 +283,7 @@ static void test_new_step_does_not_run_while_the_job_is_undone(void **state)
     work();
     assert_dead("", "undo_failed");
     handler = "abw";
-    retry("", NULL, 0);
+    retry("", NULL, /* fresh */ false);
     assert_dead("BA", "cancelled");
 }
 
@@ -292,9 +294,9 @@ static void test_retry_only_continues_a_failed_undo(void **state)
     (void)state;
     start("abc", "cB");
     assert_dead("abccCBB", "undo_failed");
-    assert_int_equal(try_retry(NULL, JOBQ_RETRY_FRESH), 0);
-    assert_int_equal(try_retry("c", 0), JOBQ_EINVAL);
-    retry("", NULL, 0);
+    assert_int_equal(try_retry(NULL, /* fresh */ true), 0);
+    assert_int_equal(try_retry("c", /* fresh */ false), JOBQ_EINVAL);
+    retry("", NULL, /* fresh */ false);
     assert_dead("BA", "not_retryable");
 }
 
@@ -305,10 +307,10 @@ static void test_undone_job_begins_again_and_its_undone_steps_have_new_keys(void
     (void)state;
     start("an", "n");
     strcpy(not_undone, keys['n']);
-    assert_int_equal(try_retry("n", 0), JOBQ_EINVAL);
+    assert_int_equal(try_retry("n", /* fresh */ false), JOBQ_EINVAL);
     for (int i = 0; i < 3; i++) {
         strcpy(earlier[i], keys['a']);
-        retry("n", NULL, i == 1 ? JOBQ_RETRY_FRESH : 0);
+        retry("n", NULL, i == 1);
         assert_dead("annA", "not_retryable");
         assert_string_equal(keys['a'], keys['A']);
         assert_string_equal(keys['n'], not_undone);
@@ -325,7 +327,7 @@ static void test_discarded_step_keeps_its_key_and_its_undo(void **state)
     for (int is_fresh = 0; is_fresh < 2; is_fresh++) {
         start("anb!", "");
         strcpy(key, keys['a']);
-        retry("a", is_fresh ? NULL : "a", is_fresh ? JOBQ_RETRY_FRESH : 0);
+        retry("a", is_fresh ? NULL : "a", is_fresh);
         assert_dead("aaBA", "not_retryable");
         assert_string_equal(keys['a'], key);
     }
@@ -335,7 +337,7 @@ static void test_fresh_retry_does_not_undo_committed_steps(void **state)
 {
     (void)state;
     start("ab.n", "n");
-    retry("b", NULL, JOBQ_RETRY_FRESH);
+    retry("b", NULL, /* fresh */ true);
     assert_dead("abb", "not_retryable");
 }
 
@@ -470,7 +472,8 @@ static void test_undo_that_becomes_pending_during_the_cancellation_runs(void **s
     (void)state;
     start("waw", "");
     after_next_read = signal_and_work;
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), false));
+    assert_in_range(jobq_test_cancel(queue, id, /* hard */ false), JOBQ_JOB_CHANGED,
+                    JOBQ_JOB_REQUESTED);
     work();
     assert_dead("A", "cancelled");
 }
@@ -530,9 +533,9 @@ test_call_that_was_not_undone_continues_its_child_when_the_job_begins_again(void
     start("aln", "");
     assert_dead("aeEA", "not_retryable");
     child_handler = "e";
-    retry("n", NULL, 0);
+    retry("n", NULL, /* fresh */ false);
     assert_dead("aennA", "not_retryable");
-    retry("", NULL, 0);
+    retry("", NULL, /* fresh */ false);
     assert_done("an");
 }
 
@@ -542,7 +545,7 @@ static void test_failed_child_undoes_itself_before_its_parent(void **state)
     child_handler = "ef";
     start("ak", "f");
     assert_dead("aefFEA", "not_retryable");
-    retry("", NULL, 0);
+    retry("", NULL, /* fresh */ false);
     assert_done("aef");
 }
 
@@ -587,7 +590,7 @@ static void test_retry_of_the_parent_continues_the_failed_undo_of_a_child(void *
     child_handler = "ef";
     start("ak", "fE");
     assert_dead("aefFE", "undo_failed");
-    retry("", NULL, 0);
+    retry("", NULL, /* fresh */ false);
     assert_dead("EA", "not_retryable");
 }
 
@@ -596,7 +599,7 @@ static void test_fresh_retry_is_refused_if_it_would_repeat_a_call_with_an_undo(v
     (void)state;
     child_handler = "e";
     start("k!", "");
-    assert_int_equal(try_retry(NULL, JOBQ_RETRY_FRESH), 0);
+    assert_int_equal(try_retry(NULL, /* fresh */ true), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_store)

@@ -42,7 +42,7 @@ typedef struct {
      * Two commands call this:
      * - `work`, before the callback below. If a deployment requests a restart while the old code is
      *   still loading, the library passes the request on to the loaded worker.
-     * - `forget`, so that the application can delete its own records of the erased jobs. */
+     * - `delete`, so that the application can delete its own records of the jobs. */
     int (*load)(void *user_data, const char *source, const char *dsn, jobq_worker **worker_out);
 
     /* Runs the worker; NULL if the program has no `work` command. `queues` (`count` names) and

@@ -13,6 +13,7 @@
 #ifndef JOBQUEUE_SYS_FIELDS_H
 #define JOBQUEUE_SYS_FIELDS_H
 
+#include <jobqueue/filter.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/limits.h>
@@ -105,6 +106,8 @@ JOBQ_API void jobq_worker_fields(const jobq_worker_info *worker, const jobq_fiel
  * @since 0.1 */
 JOBQ_API void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *visitor);
 
+/* Visits id, name, queue, state, outcome and reason. */
+JOBQ_API void jobq_action_job_fields(const jobq_action_job *job, const jobq_field_visitor *visitor);
 /* Visits the fields of a flow's status, and `progress`: the percentage of members that are
  * not pending. */
 JOBQ_API void jobq_flow_fields(const jobq_flow_status *status, const jobq_field_visitor *visitor);

@@ -15,8 +15,9 @@
 
 JOBQ_BEGIN_DECLS
 
-/* New values for a job's arguments. A zeroed struct changes nothing. */
-typedef struct {
+/* New values for a job's arguments, in a rerun or a retry (jobq_action). A zeroed
+ * struct changes nothing. */
+typedef struct jobq_edit {
     /* Each is "NAME=VALUE", which converts the value to the argument's current type, or
      * "NAME:=JSON", which can also change the type, as in "limit:=null". */
     const char *const *assignments;
@@ -40,10 +41,6 @@ JOBQ_API int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
  * invalid edit, JOBQ_EFULL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
                               char id_out[JOBQ_ID_SIZE]);
-/* Atomically edits and retries a dead or delayed job. `flags` are JOBQ_RETRY_*. Returns 0, a
- * refusal, JOBQ_EINVAL for an invalid edit, or a store error. @since 0.1 */
-JOBQ_API int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
-                                     unsigned flags);
 
 JOBQ_END_DECLS
 #endif

@@ -60,9 +60,6 @@ typedef struct {
 JOBQ_API int jobq_queue_step_summary(jobq_queue *queue, const char *id,
                                      jobq_step_summary **summary_out);
 JOBQ_API void jobq_step_summary_free(jobq_step_summary *summary);
-/* Reads only the summary's `undo_state`, which is NONE if there is no such job. Returns 0 or a
- * store error. @since 0.1 */
-JOBQ_API int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out);
 
 /* Passes a step's fields to `visitor`, for JSON output: those of jobq_step_fields, and also
  * `status` and `duration`. @since 0.1 */
