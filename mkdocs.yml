@@ -68,6 +68,7 @@ nav:
       - Pools, weights and autoscaling: guides/scaling.md
       - The dashboard: guides/dashboard.md
       - The command line: guides/command-line.md
+      - Selecting and changing jobs: guides/managing-jobs.md
       - Testing: guides/testing.md
       - Without the PHP extension: guides/without-the-extension.md
       - Errors and traces: guides/observability.md

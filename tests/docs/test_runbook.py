@@ -219,11 +219,11 @@ def test_the_job_of_a_customer_explains_itself(site):
     assert "no address" in details and "sending to {'customer': 42}" in details
 
 
-def test_the_jobs_of_one_person_are_erased(site):
-    by_tag, by_address = commands_of("Erase one person's jobs")
+def test_the_jobs_of_one_customer_are_deleted(site):
+    by_tag, by_argument = commands_of("Delete a customer's jobs")
     site.broken.touch()
     site.start_worker()
-    other = site.queue.push("other", "nada@example.com", tags=["customer:421"], delay=900)
+    other = site.queue.push("other", {"customer": 421}, tags=["customer:421"], delay=900)
     site.queue.push("other", tags=CUSTOMER)
     site.wait(site.queue.push("other", tags=CUSTOMER, track=True), "done")
     site.wait(site.queue.push("invoice.send", tags=CUSTOMER, tries=1), "dead")
@@ -231,12 +231,9 @@ def test_the_jobs_of_one_person_are_erased(site):
     site.queue.cancel(site.queue.push("other", tags=CUSTOMER))
     site.queue.push("other", tags=CUSTOMER, delay=900)
     site.queue.push("other", tags=CUSTOMER, queue="mail")
-    site.queue.push("other", {"to": "ada@example.com"})
+    site.queue.push("other", {"customer": 42})
 
-    assert site.run(by_tag).strip() == "6 forgotten"
-    assert site.run(by_address).splitlines() == [
-        "note: encrypted jobs and hidden arguments are selected only by --tag",
-        "1 forgotten",
-    ]
+    assert site.run(by_tag).splitlines()[-1] == "6 deleted"
+    assert site.run(by_argument).splitlines()[-1] == "1 deleted"
 
     assert [job.id for job in site.queue.jobs()] == [other]
