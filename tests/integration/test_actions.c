@@ -406,8 +406,8 @@ static void test_failing_listener_stops_the_deletion(void **state)
     (void)state;
     push_jobs(MANY, NULL, 0);
     jobq_queue_set_deletion_listener(queue, report_problem, NULL);
-    assert_error(jobq_queue_clear(queue, "q", 1, NULL, NULL), JOBQ_ECALLBACK,
-                 "stopped after deleting 400 jobs: 400 results remain");
+    assert_code(jobq_queue_clear(queue, "q", 1, NULL, NULL), JOBQ_ECALLBACK);
+    assert_error_contains("stopped after deleting 400 jobs: 400 results remain");
     assert_int_equal(stat(queue, JOBQ_STAT_READY), MANY - 400);
 }
 
