@@ -544,7 +544,8 @@ final class Job extends Base implements JobContract
         }
         rescue(function (): void {
             $info = $this->driver->native()->find($this->native->id);
-            if ($info?->reason === 'cancelled') {
+            // A released job may only become dead at its next delivery. If it has steps, it may still undo them then.
+            if ($info?->reason === 'cancelled' || ($info?->cancel && !$this->hasStoredSteps())) {
                 $this->container->make(UniqueLocks::class)->releaseCancelled($info, $this->payload());
             }
         });

@@ -58,7 +58,8 @@ final class UniqueLocks
         }
 
         // Laravel releases this kind of lock before handle(). A job that a middleware has released still has it.
-        return !array_diff(array_column($job->history, 'outcome'), ['released']);
+        // A cancellation adds the outcome "stopped" even if the job never started.
+        return !array_diff(array_column($job->history, 'outcome'), ['released', 'stopped']);
     }
 
     private function release(array $fields): void

@@ -42,7 +42,7 @@ def test_a_failed_message_whose_class_is_gone_stays(app):
     app.work_until_empty("async")
     with closing(sqlite3.connect(app.directory / "messages.db")) as db, db:
         db.execute(r"UPDATE messenger_messages SET body = replace(body, 'App\\Run', 'App\\Old')")
-    assert "App\\Old" in app.console("messenger:failed:show").output()
+    assert "__PHP_Incomplete_Class" in app.console("messenger:failed:show").output()
     delete(app, id)
     assert app.count("failed") == 1
 
