@@ -290,6 +290,14 @@ def test_manage_py_finds_the_store_and_the_tasks(project):
     assert project.ledger() == ["ran"]
 
 
+def test_manage_py_deletes_a_result_with_its_job(project):
+    id = project.app.send_task("note", ["ran"]).id
+    project.work()
+    assert project.app.AsyncResult(id).state == "SUCCESS"
+    project.run("django", "jobqueue", "delete", id, "--settings=django_settings")
+    assert project.app.AsyncResult(id).state == "PENDING"
+
+
 # ---- guarantees --------------------------------------------------------------------------------
 
 

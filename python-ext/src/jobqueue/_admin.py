@@ -21,6 +21,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from . import _core
+from .errors import ActionIncomplete
 from .records import FlowInfo, JobInfo, State, Stats, StepInfo
 
 if TYPE_CHECKING:
@@ -232,6 +233,15 @@ class AdminMethods(_core.Queue):
         return self._administer(
             "cancel", ids, queue, state, *_filter_values(filter), all, dry_run, hard
         )
+
+    def _cancel_unless_ended(self, ids: str | Iterable[str], hard: bool = False) -> int:
+        """cancel() for callers to which a job that has ended, or never existed, is no error."""
+        try:
+            return self.cancel(ids, hard=hard)
+        except ActionIncomplete as error:
+            if set(error.reasons.values()) <= {"not_found", "wrong_state"}:
+                return error.affected
+            raise
 
     def retry(
         self,

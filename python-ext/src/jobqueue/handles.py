@@ -62,7 +62,7 @@ class JobHandle(str, Generic[R]):
 
         A running job is only asked to stop, unless `hard` is set, which interrupts it.
         """
-        return self._queue.cancel(self.id, hard=hard) > 0
+        return self._queue._cancel_unless_ended(self.id, hard=hard) > 0
 
     def signal(self, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """Sends a signal for the job's wait_for(name); see Queue.signal()."""

@@ -80,9 +80,8 @@ class Control(control.Control):
             # Older versions of Celery set this state only when a worker discards the task.
             if VERSION >= (5, 6, 2):
                 self.app.backend.mark_as_revoked(str(id), "revoked")
-            for job_id in _revocation.job_ids(id):
-                # `hard` also interrupts the job if it is running.
-                self.app.queue.cancel(job_id, hard=bool(terminate))
+            # `hard` also interrupts the job if it is running.
+            self.app.queue._cancel_unless_ended(_revocation.job_ids(id), hard=bool(terminate))
 
 
 def _revocation_reply(node: str, task_id: Any, **_: Any) -> dict[str, str]:

@@ -16,7 +16,7 @@ from contextlib import suppress
 from signal import SIGTERM
 from typing import Any
 
-from ..errors import NotFound, StoreError
+from ..errors import ActionIncomplete, StoreError
 from ..queue import Queue
 
 MARKERS = "celery.revoked"  # the job name and the queue of all markers
@@ -62,7 +62,7 @@ def end_revocation(queue: Queue, task_id: Any) -> None:
     """Deletes the task's markers, so that it can run again."""
     for id in _marker_id(task_id), _marker_id(task_id, "signal"):
         if queue.find(id):
-            with suppress(NotFound):  # the marker has just expired
+            with suppress(ActionIncomplete):  # the marker has just expired
                 queue.delete(id)
 
 
