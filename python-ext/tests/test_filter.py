@@ -12,7 +12,7 @@ import pytest
 from conftest import Program, wait_for
 from stores import STORES, fresh_store
 
-from jobqueue import ActionIncomplete, Job, JobInfo, NotFound, Queue, QueueFull, Worker
+from jobqueue import ActionIncomplete, Job, JobInfo, Queue, QueueFull, Worker
 
 STATES = ["dead", "reserved", "ready", "blocked", "delayed", "done"]
 
@@ -66,8 +66,9 @@ def test_cancelling_selects_waiting_jobs_by_default(mixed: Queue) -> None:
 
 @pytest.mark.smoke
 def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
-    assert mixed.delete(state="any", tag="user:4", dry_run=True) == 5
-    with pytest.raises(ActionIncomplete, match="5 deleted, 1 skipped: running jobs") as raised:
+    with pytest.raises(ActionIncomplete, match="5 would be deleted, 1 would be skipped"):
+        mixed.delete(state="any", tag="user:4", dry_run=True)
+    with pytest.raises(ActionIncomplete, match="5 deleted, 1 skipped: .* is running") as raised:
         mixed.delete(state="any", tag="user:4")
     assert (raised.value.affected, raised.value.skipped) == (5, 1)
     assert states(mixed.jobs(tag="user:4")) == ["reserved"]
@@ -129,10 +130,10 @@ def test_large_payloads_are_selected_by_size(store: Queue) -> None:
 
 def test_ids_are_limited_to_a_state(queue: Queue) -> None:
     job_id = queue.push("mail", delay=600)
-    with pytest.raises(NotFound):
+    with pytest.raises(ActionIncomplete, match="it is delayed"):
         queue.retry(job_id, state="dead")
-    with pytest.raises(NotFound):
-        queue.delete(job_id)
+    with pytest.raises(ActionIncomplete, match="it is delayed"):
+        queue.delete(job_id, state="dead")
     assert queue.delete(job_id, state="waiting") == 1
 
 
@@ -268,7 +269,7 @@ def test_a_retry_skips_the_jobs_that_would_not_run() -> None:
         job.fail("no")
     queue.cancel(flow)
     queue._advance_time(3600)
-    with pytest.raises(ValueError, match="expires has passed"):
+    with pytest.raises(ActionIncomplete, match="expires has passed"):
         queue.retry("expired")
     with pytest.raises(ActionIncomplete, match="2 retried, 2 skipped") as raised:
         queue.retry(all=True)

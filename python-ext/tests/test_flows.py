@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from jobqueue import (
+    ActionIncomplete,
     DuplicateJob,
     Job,
     JobDead,
@@ -98,7 +99,9 @@ def test_failed_chain_runs_the_failure_hook_and_can_be_retried(store: Queue) -> 
     assert (caught.value.id, caught.value.reason) == (id, "failed")
     assert store.jobs(state="dead")[0].flow_id == id
     assert store.retry(id) == 1
-    assert store.cancel(id) and not store.cancel(id)
+    assert store.cancel(id) == 1
+    with pytest.raises(ActionIncomplete, match="already finished"):
+        store.cancel(id)
     assert store.flows()[0].state == "cancelled"
 
 

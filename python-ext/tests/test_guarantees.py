@@ -22,6 +22,7 @@ import pytest
 
 from conftest import HANG_SECONDS, Program, wait_for
 from jobqueue import (
+    ActionIncomplete,
     DuplicateJob,
     GuardFailed,
     Job,
@@ -675,9 +676,9 @@ def test_keep_dead(queue: Queue) -> None:
         return info is None or (info.kept_until or info.enqueued_at) < datetime.now(timezone.utc)
 
     wait_for(has_expired, "the end of its retention")
-    with pytest.raises(NotFound, match="retention .* has expired|no job has") as caught:
+    with pytest.raises(ActionIncomplete, match="retention .* has expired|does not exist") as caught:
         queue.retry(id)
-    assert caught.value.ids == [id] and queue.stats("default").ready == 0
+    assert list(caught.value.reasons) == [id] and queue.stats("default").ready == 0
 
 
 def test_per_minute_metrics(queue: Queue) -> None:

@@ -152,7 +152,6 @@ def test_id_of_a_done_job_is_free_after_its_window(
         return queue.stats(second_options.get("queue", "default")).ready == 1
 
     wait_for(is_stored, "the id to be free")
-    queue.delete(older_than=3600)
     info = queue.find("hourly")
     assert info and (info.state, info.payload, info.attempt) == (State.READY, 2, 1)
     assert not info.history and info.last_error is None
@@ -167,7 +166,6 @@ def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push) -> 
     wait_for(lambda: push(2, **hourly) and not queue.jobs(state="dead"), "the id to be free")
     info = queue.find("hourly")
     assert info and (info.id, info.reason, info.died_at) == ("hourly", None, None)
-    queue.delete(older_than=3600)
     assert complete_ready_jobs(queue) == [2]
 
 

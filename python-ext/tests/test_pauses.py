@@ -249,17 +249,15 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize("action", ["cancel", "delete"])
-def test_action_reports_a_later_member_of_a_chain(queue: Queue, action: str) -> None:
+def test_action_ignores_a_later_member_of_a_chain(queue: Queue, action: str) -> None:
     """Checks rule F7."""
     tagged: Any = ("mail", None, {"tags": ["shop"]})
     queue.chain([tagged, tagged])  # it fails with its first member
     queue.chain(["other", "other"])
     flow = queue.chain(["other", tagged])
-    with pytest.raises(ActionIncomplete, match=flow) as failure:
-        getattr(queue, action)(tag="shop", state="waiting")
-    assert (failure.value.affected, failure.value.skipped) == (1, 1)
-    queue.cancel(flow)
-    assert getattr(queue, action)(tag="shop", state="waiting") == 0
+    assert getattr(queue, action)(tag="shop", state="waiting") == 1
+    [status] = [each for each in queue.flows() if each.id == flow]
+    assert (status.state, status.pending) == ("running", 2)
 
 
 @pytest.mark.parametrize("limit", [{"name": "mail"}, {}])

@@ -416,9 +416,9 @@ def test_retry_delete_and_flush(queue: Queue) -> None:
             method([], queue="default")
     assert queue.retry(ids[0], dry_run=True) == 1 and queue.stats("default").dead == 5
     assert queue.retry(ids[0]) == 1
-    with pytest.raises(NotFound) as caught:
+    with pytest.raises(ActionIncomplete) as caught:
         queue.delete([ids[1], "unknown"])
-    assert caught.value.ids == ["unknown"] and queue.stats("default").dead == 3
+    assert caught.value.reasons == {"unknown": "not_found"} and queue.stats("default").dead == 3
     assert queue.retry(name="a", older_than=3600) == 0
     assert queue.retry(name="a") == 2
     assert (
@@ -430,19 +430,17 @@ def test_retry_delete_and_flush(queue: Queue) -> None:
 
 
 def test_retry_of_a_job_whose_unique_key_is_in_use(queue: Queue) -> None:
-    """Rules B6, F4: the job is skipped, and the error names the job that owns the key."""
+    """Rules B6, F4: the job is skipped, and the others are retried."""
     dead = queue.push("a", unique="key")
     job = queue.reserve()
     assert job is not None
     job.fail("no")
-    owner = queue.push("a", unique="key")
-    with pytest.raises(DuplicateJob, match="its unique key is in use by job") as caught:
-        queue.retry(dead)
-    assert caught.value.id == owner and caught.value.error_code == "duplicate"
+    queue.push("a", unique="key")
     others = make_dead_jobs(queue, 2, "b", "other")
-    with pytest.raises(NotFound, match='no job has the id "x".*in use by job') as partial:
+    with pytest.raises(ActionIncomplete, match="unique key") as caught:
         queue.retry([dead, others[0], "x", others[1]])
-    assert partial.value.ids == [dead, "x"] and queue.stats("other").ready == 2
+    assert caught.value.reasons == {dead: "duplicate", "x": "not_found"}
+    assert queue.stats("other").ready == 2
 
 
 def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
@@ -480,7 +478,7 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
         worker.run("idle", stop_when_empty=True)
         assert (worker._core.stop_summary()[0] == "restart requested") == restarts
     waiting = queue.push("b", delay=60)
-    assert queue.cancel(waiting) == 1 and queue.cancel("unknown") == 0
+    assert queue.cancel(waiting) == 1
     found = queue.find(waiting)
     assert found is not None and found.reason == "cancelled"
     assert queue.push_many([("c", None), ("c", None, {"delay": 5})]) and queue.clear("default") >= 2
@@ -491,8 +489,10 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
 def test_cancel_counts_the_ids_that_it_cancels(queue: Queue) -> None:
     for id in "abc":
         queue.push("mail", id=id)
-    assert queue.cancel("") == 0
-    assert queue.cancel(["a", "unknown", "b", "a"]) == 2
+    with pytest.raises(ActionIncomplete) as caught:
+        queue.cancel(["a", "unknown", "b", "a", ""])
+    assert caught.value.affected == 2
+    assert caught.value.reasons == {"unknown": "not_found", "": "not_found"}
     assert [job.id for job in queue.jobs(state="ready")] == ["c"]
 
 
@@ -504,8 +504,6 @@ def test_cancel_counts_the_ids_that_it_cancels(queue: Queue) -> None:
         ([], {}),
         ([], {"all": True}),
         ("a", {"name": "mail"}),
-        ("a", {"state": "delayed"}),
-        ("a", {"dry_run": True}),
     ],
 )
 def test_cancel_rejects_an_unclear_selection(queue: Queue, ids: Any, options: Any) -> None:

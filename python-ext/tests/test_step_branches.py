@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from jobqueue import JobUndone, Queue, State, StepFailed, Suspended, _branches
+from jobqueue import ActionIncomplete, JobUndone, Queue, State, StepFailed, Suspended, _branches
 from test_steps import gather, start, task_group, tester, throw  # noqa: F401
 
 
@@ -91,7 +91,7 @@ def test_a_step_of_code_that_saw_the_failure_catches_it(
     tester.run_pending()
     tester.advance(2)
     tester.run_pending(raise_errors=False)
-    pytest.raises(ValueError, tester.queue.retry, handle).match("ship")
+    pytest.raises(ActionIncomplete, tester.queue.retry, handle).match("ship")
 
 
 def test_the_task_factory_of_the_application_is_used_and_restored(tester):

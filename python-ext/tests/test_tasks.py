@@ -59,6 +59,7 @@ def test_handle_can_be_used_as_an_id(queue: Queue) -> None:
     assert type(handle.id) is str and handle.info() == queue.find(handle) is not None
     assert json.loads(json.dumps(handle)) == pickle.loads(pickle.dumps(handle)) == handle.id
     assert handle.cancel()
+    assert not handle.cancel()  # it has ended
 
 
 def test_waiting_for_a_result_that_is_not_kept_fails_at_once(queue: Queue) -> None:

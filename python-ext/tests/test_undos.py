@@ -298,7 +298,7 @@ def test_failed_undo_of_a_caught_failure_stops_the_job_until_it_is_retried(teste
     handle = start(tester, saga, tries=1)
     pytest.raises(UndoFailed, tester.run_pending)
     assert (handle.info().reason, calls) == ("undo_failed", [])
-    pytest.raises(ValueError, tester.queue.retry, handle, fresh=True).match("not finished")
+    pytest.raises(ActionIncomplete, tester.queue.retry, handle, fresh=True).match("not finished")
     replies.append("refund")
     tester.queue.retry(handle)
     tester.run_pending()

@@ -102,7 +102,7 @@ class PayloadError(QueueError):
 
 
 class NotFound(QueueError):
-    """The jobs listed in `ids` were not found. Any other requested jobs were processed."""
+    """A job, flow or other object does not exist. For a job or flow, `ids` has its id."""
 
     ids: list[str] = []
 
