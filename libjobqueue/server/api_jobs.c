@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "api/admin/retry_check.h"
 #include "server/api.h"
 #include "util/str.h"
 
@@ -137,6 +138,25 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
+static bool selects_no_parent(const void *context, const jobq_info *parent)
+{
+    (void)context;
+    (void)parent;
+    return false;
+}
+
+/* Tells the dashboard why a dead job cannot be retried. Unlike a dry run, this takes no locks. If
+ * the check itself fails, the job is still shown. */
+static void write_retry_refusal(jobq__request *request, const jobq_info *job)
+{
+    jobq__retry_checker checker = {.queue = request->queue, .is_selected = selects_no_parent};
+    const bool is_refused = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DEAD &&
+                            jobq__retry_check(&checker, job) == JOBQ_EINVAL;
+
+    jobq__json_string(request->json, "retry_refusal",
+                      is_refused ? jobq_error_message(jobq_error_last()) : NULL);
+}
+
 /* Finds a job by its full or abbreviated id. A client cannot resume this search, so it may take
  * longer than other requests. */
 static int find_job(jobq__request *request, jobq_info **job_out)
@@ -177,6 +197,7 @@ static int get_job(jobq__request *request)
     else
         jobq_info_visible_data_fields(job, JOBQ__JSON_FIELDS(json));
     jobq__api_write_rerun_fields(request, job);
+    write_retry_refusal(request, job);
     rc = write_flow(request, job);
     jobq_info_free(job);
     return rc;

@@ -3,6 +3,7 @@
  * The handlers that describe the server, and that list and control the workers.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/sys/admin.h>
 
 #include "server/api.h"
 
@@ -19,6 +20,8 @@ static int get_info(jobq__request *request)
     jobq__json_string(json, "default_queue", jobq_queue_default(request->queue));
     jobq__json_bool(json, "read_only", options->read_only);
     jobq__json_bool(json, "hide_payloads", options->hide_payloads);
+    jobq__json_bool(json, "deletes_only_in_store",
+                    !jobq_queue_has_deletion_listener(request->queue));
     return 0;
 }
 

@@ -27,10 +27,10 @@ test("the dashboard asks for the token until it gets the right one", async ({ ui
 test("read-only mode shows every screen but offers no action", async ({ ui, site }) => {
     const data = await populate(site);
     await site.serve("--read-only");
-    const enabled = ui.main.getByRole("button", { disabled: false, name: /^(?!Search$)/ });
+    const buttons = ui.main.getByRole("button", { name: /^(?!Search$)/ });
     await visitScreens(ui, data, async (screen) => {
         await expect(ui.main).toContainText("Read-only mode");
-        await expect(enabled, screen).toHaveText(screen === "doctor" ? ["Run again"] : []);
+        await expect(buttons, screen).toHaveText(screen === "doctor" ? ["Run again"] : []);
     });
 });
 

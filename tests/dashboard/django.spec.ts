@@ -36,7 +36,7 @@ test("Django shows the dashboard according to the user's permissions", async ({
     await ui.section("Jobs").click();
     await ui.link("user:7").click();
     await ui.expectLoaded("Searched 1 job and found 1.");
-    await expect(ui.button("Pause tag")).toBeDisabled();
+    await expect(ui.button("Pause tag")).toBeHidden();
 
     await page.context().clearCookies();
     await ui.button("Sign in again").click();

@@ -54,6 +54,19 @@ test("a job type is paused during an outage, then resumed and retried", async ({
     await expect(ui.warnings()).toBeHidden();
 });
 
+test("resuming and retrying leaves the jobs that died long ago", async ({ ui, site }) => {
+    const [old, recent] = site.push(...copies(2, { name: "crm.sync", tries: 1 }));
+    site.run(["work", "--exec=false", "--stop-when-empty"]);
+    site.sql(`UPDATE jobqueue_job SET died_at = died_at - 2 * 86400000 WHERE id = '${old}'`);
+    site.run(["pause", "default", "--name=crm.sync"]);
+    await ui.open("");
+
+    await ui.button("Resume and retry").click();
+    await ui.confirm("Resume and retry 1 job");
+    await site.expectJob(recent, { reason: null });
+    await site.expectState(old, "dead");
+});
+
 for (const kind of ["group", "tag"]) {
     test.describe(`a flood with one ${kind}`, () => {
         test.beforeEach(async ({ ui, site }) => {
@@ -119,7 +132,7 @@ test("a customer's job is found and explains itself", async ({ ui, site }) => {
     await expect(ui.card("Timeline")).toContainText(/CPU.*peak memory.*trying the second server/s);
 });
 
-test("one person's jobs are erased in all states", async ({ ui, site }) => {
+test("one person's jobs are deleted in all states", async ({ ui, site }) => {
     const job = { name: "send", tags: ["user:4"] };
     const [cancelled] = site.push(
         ...copies(2, { ...job, delay: 3600 }),

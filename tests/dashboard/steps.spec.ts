@@ -86,9 +86,8 @@ test("a dead job with pending undos can be undone, but not deleted", async ({ ui
     await ui.expectLoaded(
         "has not been undone. These steps may still be in effect: charge, reserve",
     );
-    await ui.button("Delete").click();
-    await expect(ui.button("Delete job", ui.dialog)).toBeDisabled();
-    await ui.confirm("Keep job");
+    await expect(ui.button("Delete")).toBeHidden();
+    await expect(ui.button("Edit and retry")).toBeHidden();
     await ui.button("Undo").click();
     await ui.confirm("Undo job");
     await ui.expectLoaded("This job was undone");
@@ -104,9 +103,7 @@ test("a failed undo stands out, and the undoing can be continued", async ({ ui, 
     await ui.open("dead");
     await ui.link("Undo failed").click();
     await expect(ui.row("order")).toContainText("Undo failed");
-    await ui.button("Delete all").click();
-    await expect(ui.dialog).toContainText(/1 matching job will be skipped: .*undo/);
-    await ui.confirm("Cancel");
+    await expect(ui.main.getByRole("button", { name: /Delete/ })).toHaveCount(0);
 
     await ui.open(`jobs/${id}`);
     await ui.expectLoaded("An undo failed. These steps may still be in effect: reserve.");

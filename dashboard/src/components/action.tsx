@@ -1,4 +1,4 @@
-// Buttons that change something in the store. They are disabled if the server is read-only.
+// Buttons that change something in the store. They are hidden if the server is read-only.
 import { Pause, Play, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -11,20 +11,17 @@ interface ButtonProps {
     label: string;
     icon?: LucideIcon;
     variant?: "primary" | "caution";
-    disabled?: boolean;
 }
 
 function ChangeButton(props: ButtonProps & { busy?: boolean; onClick: () => void }) {
-    const { label, icon: Icon, variant = "", disabled, busy, onClick } = props;
-    const readOnly = serverInfo.value?.read_only;
+    const { label, icon: Icon, variant = "", busy, onClick } = props;
+    if (serverInfo.value?.read_only) return null;
     // A busy button uses aria-disabled, because a disabled one would lose the keyboard focus.
     return (
         <button
             type="button"
             class={`button ${variant}`}
-            disabled={readOnly || disabled}
             aria-disabled={busy || undefined}
-            title={readOnly ? "The dashboard is read-only" : undefined}
             onClick={busy ? undefined : onClick}
         >
             {Icon && <Icon />}

@@ -7,7 +7,7 @@ import { link, queueLink } from "../lib/router";
 import type { Overview, Pause, WorkerList } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton } from "./action";
-import { BulkButton, failedJobFilters, MoveQueueButton } from "./bulk-actions";
+import { BulkButton, MoveQueueButton, recentlyFailedJobFilters } from "./bulk-actions";
 import { targetOf } from "./limits";
 import { SetBy } from "./set-by";
 import { Notice } from "./states";
@@ -30,12 +30,15 @@ function PauseRow(pause: Pause) {
                 {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
             </p>
             <ActionButton label="Resume" run={resume} />
-            <BulkButton
-                label="Resume and retry"
-                verb="Retry"
-                filter={failedJobFilters(filter)}
-                before={resume}
-            />
+            {/* A filter cannot select groups by a prefix such as shop:*. */}
+            {!group?.endsWith("*") && (
+                <BulkButton
+                    label="Resume and retry"
+                    verb="Retry"
+                    filter={recentlyFailedJobFilters(filter)}
+                    before={resume}
+                />
+            )}
         </li>
     );
 }

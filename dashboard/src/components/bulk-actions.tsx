@@ -8,7 +8,7 @@
 // selection.tsx applies the same actions to individual jobs.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
-import { post, MAX_PAGE_SIZE } from "../lib/api";
+import { post, MAX_PAGE_SIZE, serverInfo } from "../lib/api";
 import type { Filter } from "../lib/filter";
 import { describeFilter, number, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
@@ -85,18 +85,36 @@ export const dialogStyle = (verb: Verb) => ({
     stoppable: true,
 });
 
-/** Returns the filters for the jobs that wait for their next try and those that have none left. */
-export function failedJobFilters(filter: Filter): Filter[] {
-    const dead = { ...filter, state: "dead" };
-    // Only dead jobs can be selected by their error (`key`) or by why they died (`reason`).
-    const appliesOnlyToDead = filter.key || filter.reason;
-    return appliesOnlyToDead ? [dead] : [{ ...filter, state: "retrying" }, dead];
+/** Says what a cancellation or deletion means for other jobs and for a framework's records. */
+export function SideEffects({ verb }: { verb: Verb }) {
+    if (!ACTIONS[verb].destructive) return null;
+    return (
+        <>
+            <p class="muted">Chains, chords and batches wait for or end with their members.</p>
+            {verb === "Delete" && serverInfo.value?.deletes_only_in_store && (
+                <p class="muted">
+                    Like <code>queue:clear</code>, this changes only the store, and not a
+                    framework's failed jobs, results, unique locks or batches.
+                </p>
+            )}
+        </>
+    );
 }
+
+/** Redis Cluster cannot move a job atomically, because its queues are on different nodes. */
+export const storeSupports = (verb: Verb) =>
+    verb !== "Move" || serverInfo.value?.driver !== "redis-cluster";
+
+/** Narrows a filter without a state to the jobs that wait for their next try or have none left. */
+export const failedJobFilters = (filter: Filter): Filter[] =>
+    filter.state ? [filter] : ["retrying", "dead"].map((state) => ({ ...filter, state }));
 
 /** Leaves out the jobs that died long ago, which have nothing to do with a current incident. */
 export const recentlyFailedJobFilters = (filter: Filter): Filter[] =>
     failedJobFilters(filter).map((each) =>
-        each.state === "dead" ? { ...each, newer_than: each.newer_than ?? "1d" } : each,
+        each.state === "dead" && !each.newer_than && !each.older_than
+            ? { ...each, newer_than: "1d" }
+            : each,
     );
 
 /** Asks for the queue to move jobs to, and suggests the queues that have a worker. */
@@ -136,7 +154,7 @@ interface BulkProps {
     /** The text of the button, by default "VERB all". With `before`, the dialog uses it too. */
     label?: string;
     verb: Exclude<Verb, "Rerun">;
-    /** Several filters must not overlap, because their counts are added. */
+    /** Job names must be full names. Several filters must not overlap: their counts are added. */
     filter: Filter | Filter[];
     /**
      * An additional action, such as the "Resume" of "Resume and retry". It gets the values of the
@@ -160,7 +178,7 @@ async function runRequests(
     const totals: BulkResult[] = [];
     for (const [index, request] of requests.entries()) {
         // Without `all`, the server refuses an empty filter.
-        let params: Params = { ...request, all: true, ...actionParams(verb) };
+        let params: Params = { ...request, all: true, exact_name: true, ...actionParams(verb) };
         while (!totals[index]?.complete && !stopped.aborted) {
             const page = await post<BulkResult>(`bulk/${ACTIONS[verb].route}`, params);
             const earlier = totals[index];
@@ -242,6 +260,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                 </p>
             ))}
             <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
+            <SideEffects verb={verb} />
             {skipped > 0 && (
                 <p>
                     {plural(skipped, "matching job")} will be skipped: {skip_reason}
@@ -249,7 +268,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             )}
             {filters[0]?.search && (
                 <Notice tone="warning">
-                    A search can select jobs that only mention this text, and skips hidden values.
+                    A search can select jobs that only mention this text.
                 </Notice>
             )}
             {applied && (
@@ -265,6 +284,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
 }
 
 export function BulkButton(props: BulkProps) {
+    if (!storeSupports(props.verb)) return null;
     return (
         <DialogButton
             label={props.label ?? `${props.verb} all`}

@@ -15,37 +15,21 @@ import { link, navigate } from "../lib/router";
 import type { Cancelled, Job, StepList, Undo } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
+import { SideEffects } from "./bulk-actions";
 import { Dialog } from "./dialog";
 import { shownState } from "./job-state";
 import { EditButton, RerunButton } from "./rerun";
+import { SelectionButton } from "./selection";
 import { SignalDialog } from "./steps";
 import { BeginAgainDialog, PendingSteps, UndoDialog, WILL_BE_UNDONE } from "./undo";
 
 type DialogProps = { job: Job; undo?: Undo | null };
 
-function DeleteDialog({ job, undo }: DialogProps) {
+function DeleteDialog({ job }: { job: Job }) {
     async function remove() {
         await post(path`jobs/${job.id}/delete`);
         navigate(link("jobs", { state: shownState(job) }));
         return "Deleted the job.";
-    }
-    if (undo?.pending) {
-        return (
-            <Dialog
-                title="This job cannot be deleted"
-                submitLabel="Delete job"
-                dismissLabel="Keep job"
-                destructive
-                disabled
-                onSubmit={remove}
-            >
-                <p>
-                    These steps may still be in effect: <PendingSteps undo={undo} />. Deleting the
-                    job would not undo them, so it must finish or be undone first. To delete it
-                    anyway, use <code>jobqueue forget --without-undo</code>.
-                </p>
-            </Dialog>
-        );
     }
     return (
         <Dialog title="Delete this job?" submitLabel="Delete job" destructive onSubmit={remove}>
@@ -53,6 +37,7 @@ function DeleteDialog({ job, undo }: DialogProps) {
                 The job <strong>{job.display_name}</strong> and its history will be deleted
                 permanently.
             </p>
+            <SideEffects verb="Delete" />
         </Dialog>
     );
 }
@@ -77,6 +62,7 @@ function CancelDialog({ job }: { job: Job }) {
                 The job <strong>{job.display_name}</strong> will not run. If it is running, it will
                 be asked to stop.
             </p>
+            <SideEffects verb="Cancel" />
         </Dialog>
     );
 }
@@ -96,6 +82,7 @@ function StopDialog({ job, undo }: DialogProps) {
                     A worker will then undo <PendingSteps undo={undo} />.
                 </p>
             )}
+            <SideEffects verb="Stop" />
         </Dialog>
     );
 }
@@ -131,7 +118,8 @@ function UnfinishedActions({ job, steps }: JobProps) {
     const undo = steps?.undo;
     // A job whose step sleeps or waits is "delayed" too, but has to finish that wait.
     const canRunNow = job.state === "delayed" && !steps?.waiting_for;
-    const canEdit = job.retrying && canRunNow && !job.edit_refusal;
+    // A job with steps or a unique key can be edited only when it is dead.
+    const canEdit = job.retrying && canRunNow && !steps && !job.unique;
     const runNow = canRunNow && (
         <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
     );
@@ -159,11 +147,13 @@ function UnfinishedActions({ job, steps }: JobProps) {
         <>
             {runNow}
             {canEdit && <EditButton job={job} />}
-            <DialogButton
-                label="Send signal"
-                icon={Send}
-                dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
-            />
+            {steps && (
+                <DialogButton
+                    label="Send signal"
+                    icon={Send}
+                    dialog={<SignalDialog job={job} waiting={steps.waiting_for} />}
+                />
+            )}
             <DialogButton
                 label={undo ? "Cancel and undo" : "Cancel job"}
                 icon={Ban}
@@ -188,6 +178,7 @@ function DeadActions({ job, steps }: JobProps) {
         );
     }
     if (undo?.state === "undone") {
+        if (job.retry_refusal) return null;
         return (
             <DialogButton
                 label="Begin again"
@@ -198,13 +189,17 @@ function DeadActions({ job, steps }: JobProps) {
     }
     return (
         <>
-            <ActionButton
-                label="Retry"
-                icon={RotateCcw}
-                variant="primary"
-                run={retryJob(job, "Retried the job.")}
-            />
-            <EditButton job={job} fresh={steps?.can_retry_fresh} />
+            {!job.retry_refusal && (
+                <ActionButton
+                    label="Retry"
+                    icon={RotateCcw}
+                    variant="primary"
+                    run={retryJob(job, "Retried the job.")}
+                />
+            )}
+            {!undo?.pending && (!job.retry_refusal || steps?.can_retry_fresh) && (
+                <EditButton job={job} fresh={steps?.can_retry_fresh} />
+            )}
             {steps?.can_retry_fresh && (
                 <DialogButton
                     label="Retry fresh"
@@ -225,21 +220,22 @@ function DeadActions({ job, steps }: JobProps) {
 }
 
 export function JobActions(props: JobProps) {
-    if (props.job.state === "done") return <RerunButton job={props.job} />;
-    return props.job.state === "dead" ? (
-        <DeadActions {...props} />
-    ) : (
-        <UnfinishedActions {...props} />
-    );
-}
-
-export function DeleteButton(props: DialogProps) {
+    const { job, steps } = props;
+    const hasChildJobs = steps?.steps.some(({ kind }) => kind === "call");
     return (
-        <DialogButton
-            label="Delete"
-            icon={Trash2}
-            variant="caution"
-            dialog={<DeleteDialog {...props} />}
-        />
+        <>
+            {job.state === "done" && <RerunButton job={job} />}
+            {job.state === "dead" && <DeadActions {...props} />}
+            {job.state !== "done" && job.state !== "dead" && <UnfinishedActions {...props} />}
+            {!hasChildJobs && <SelectionButton verb="Move" jobs={[job]} />}
+            {job.state !== "reserved" && !steps?.undo?.pending && (
+                <DialogButton
+                    label="Delete"
+                    icon={Trash2}
+                    variant="caution"
+                    dialog={<DeleteDialog job={job} />}
+                />
+            )}
+        </>
     );
 }

@@ -4,11 +4,11 @@ import { useState } from "preact/hooks";
 import { isSearch, WAITING_TABS, type Filter } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
 import { DialogButton } from "./action";
-import { BulkButton, failedJobFilters } from "./bulk-actions";
+import { BulkButton, failedJobFilters, type Verb } from "./bulk-actions";
 import { JobTable } from "./job-table";
 import { LimitDialog, PauseButton } from "./limits";
-import { SelectionActions } from "./selection";
-import { PauseAndRetryButton, PauseWorkerButton } from "./workers";
+import { canApply, SelectionActions } from "./selection";
+import { WorkerFilterButtons } from "./workers";
 
 const TARGET_NOUNS: Record<string, string> = { name: "job type", arg: "argument" };
 
@@ -40,46 +40,69 @@ function PauseAndLimitButtons({ filter: { name, group, tag, arg }, queues }: Fil
     );
 }
 
-/** The buttons that act on all matching jobs. Which ones appear depends on the selected state. */
-function FilterActions({ filter, queues }: FilterProps) {
+interface ListedJobs extends FilterProps {
+    jobs: JobSummary[];
+    /** Whether `jobs` are all that match the filter. */
+    isComplete: boolean;
+    /** The number of matching jobs on each tab, if all have been counted. */
+    counts?: Record<string, number>;
+}
+
+/** Spells out what the list took the filter to mean, so that an action cannot read it otherwise. */
+function asListed(filter: Filter, job: JobSummary): Filter {
+    const isShortName = filter.name && filter.name !== job.name;
+    return {
+        ...filter,
+        name: isShortName ? job.display_name : filter.name,
+        state: filter.reason || filter.key ? "dead" : filter.state,
+    };
+}
+
+/** The buttons that act on all matching jobs. One that is known to change none is left out. */
+function FilterActions({ filter, queues, jobs, isComplete, counts }: ListedJobs) {
     const { state, worker } = filter;
-    const withDefaultState = (fallback: string) => ({ ...filter, state: state || fallback });
     const selectsEverything = !state && !filter.queue && !isSearch(filter);
     // The API's bulk actions do not support the term `signal`.
     if (selectsEverything || filter.signal) return null;
 
+    // On the tab "All", most actions apply to the jobs of one other tab.
+    const within = (tab: string) => ({ ...filter, state: state || tab });
+    const mayHave = (tab: string) => (state ? state === tab : counts?.[tab] !== 0);
+    const mayChange = (verb: Verb) => !isComplete || jobs.some((job) => canApply(verb, job));
+    const hasWaiting = WAITING_TABS.some(mayHave);
+    const hasFailed = mayHave("dead") || (!state && mayHave("retrying"));
+
     return (
         <>
-            {worker && <PauseAndRetryButton filter={{ ...filter, worker }} />}
-            {worker && <PauseWorkerButton worker={worker} />}
-            {queues.length > 0 && <PauseAndLimitButtons filter={filter} queues={queues} />}
-            {!state && <BulkButton verb="Retry" filter={failedJobFilters(filter)} />}
-            {state === "dead" && <BulkButton verb="Retry" filter={filter} />}
-            {(state === "delayed" || state === "retrying") && (
+            {worker && <WorkerFilterButtons filter={{ ...filter, worker }} />}
+            <PauseAndLimitButtons filter={filter} queues={queues} />
+            {hasFailed && (mayChange("Retry") || mayChange("Run")) && (
+                <BulkButton verb="Retry" filter={failedJobFilters(filter)} />
+            )}
+            {(state === "delayed" || state === "retrying") && mayChange("Run") && (
                 <BulkButton label="Run all now" verb="Run" filter={filter} />
             )}
-            {state !== "running" && state !== "done" && (
-                <BulkButton verb="Move" filter={withDefaultState("waiting")} />
+            {(hasWaiting || state === "dead") && mayChange("Move") && (
+                <BulkButton verb="Move" filter={within("waiting")} />
             )}
-            {(!state || WAITING_TABS.includes(state)) && (
-                <BulkButton verb="Cancel" filter={withDefaultState("waiting")} />
+            {hasWaiting && mayChange("Cancel") && (
+                <BulkButton verb="Cancel" filter={within("waiting")} />
             )}
-            <BulkButton
-                verb={state === "running" ? "Stop" : "Delete"}
-                filter={withDefaultState("any")}
-            />
+            {state === "running" && <BulkButton verb="Stop" filter={filter} />}
+            {state !== "running" && mayChange("Delete") && (
+                <BulkButton verb="Delete" filter={within("any")} />
+            )}
         </>
     );
 }
 
-interface JobListProps extends FilterProps {
-    jobs: JobSummary[];
+interface JobListProps extends ListedJobs {
     /** Whether later pages may have jobs. */
     hasMore: boolean;
     empty: ComponentChildren;
 }
 
-export function JobList({ jobs: latest, hasMore, empty, filter, queues }: JobListProps) {
+export function JobList({ jobs: latest, hasMore, empty, filter, queues, ...list }: JobListProps) {
     // The rows stay as they are while some are selected, so that polling does not move them.
     const [frozen, setFrozen] = useState<{ jobs: JobSummary[]; selected: JobSummary[] }>();
     const { jobs, selected } = frozen ?? { jobs: latest, selected: [] };
@@ -102,10 +125,14 @@ export function JobList({ jobs: latest, hasMore, empty, filter, queues }: JobLis
                 {frozen ? (
                     <SelectionActions jobs={selected} onApplied={() => select([])} />
                 ) : (
-                    <FilterActions
-                        filter={filter}
-                        queues={[...new Set([...queues, ...jobs.map(({ queue }) => queue)])]}
-                    />
+                    jobs[0] && (
+                        <FilterActions
+                            {...list}
+                            jobs={jobs}
+                            filter={asListed(filter, jobs[0])}
+                            queues={[...new Set([...queues, ...jobs.map(({ queue }) => queue)])]}
+                        />
+                    )
                 )}
             </div>
             {jobs.length > 0 ? (

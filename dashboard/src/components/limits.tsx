@@ -1,6 +1,7 @@
 // The table of a queue's concurrency and rate limits, and the dialogs that limit or pause some of
 // its jobs. doc/guides/limits.md explains the options.
 import { Plus, SlidersHorizontal } from "lucide-preact";
+import { useState } from "preact/hooks";
 import { post } from "../lib/api";
 import { describeFilter, duration, NO_VALUE, number } from "../lib/format";
 import type { Limit, Queue } from "../lib/types";
@@ -56,8 +57,34 @@ export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProp
     return isWholeQueue ? null : <DialogButton label={label} dialog={dialog} />;
 }
 
+const GroupFields = ({ limit }: { limit?: Partial<Limit> }) => (
+    <>
+        <NumberField
+            name="weight"
+            label="Weight"
+            hint="A group's share of the workers."
+            value={limit?.weight}
+        />
+        <Field label="Ordered" hint="Runs a group's jobs one by one.">
+            {(field) => (
+                <select {...field} name="ordered">
+                    <option value="">Not set</option>
+                    <option value="true" selected={limit?.ordered === true}>
+                        Yes
+                    </option>
+                    <option value="false" selected={limit?.ordered === false}>
+                        No
+                    </option>
+                </select>
+            )}
+        </Field>
+    </>
+);
+
 /** Edits `limit` or, without one, adds a limit for a group or for the whole queue. */
 export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Partial<Limit> }) {
+    const [group, setGroup] = useState(limit?.group);
+
     async function save(values: Record<string, string>) {
         await postToQueues(queues, "limit", { ...targetOf(limit ?? {}), ...values });
         return "Saved the limit.";
@@ -72,6 +99,7 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
                     label="Group"
                     hint="A group, or a prefix such as shop:*. Leave it empty for the whole queue."
                     name="group"
+                    onInput={(event) => setGroup(event.currentTarget.value)}
                 />
             )}
             <NumberField
@@ -95,25 +123,7 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
                     min={0}
                     step="any"
                 />
-                <NumberField
-                    name="weight"
-                    label="Weight"
-                    hint="A group's share of the workers."
-                    value={limit?.weight}
-                />
-                <Field label="Ordered" hint="Runs a group's jobs one by one.">
-                    {(field) => (
-                        <select {...field} name="ordered">
-                            <option value="">Not set</option>
-                            <option value="true" selected={limit?.ordered === true}>
-                                Yes
-                            </option>
-                            <option value="false" selected={limit?.ordered === false}>
-                                No
-                            </option>
-                        </select>
-                    )}
-                </Field>
+                {group && <GroupFields limit={limit} />}
             </div>
             <NoteField value={limit?.note} />
         </Dialog>

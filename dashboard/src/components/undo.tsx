@@ -7,6 +7,7 @@ import { post } from "../lib/api";
 import { number } from "../lib/format";
 import type { Job, Undo } from "../lib/types";
 import { path } from "../lib/url";
+import { SideEffects } from "./bulk-actions";
 import { Dialog } from "./dialog";
 import { Notice } from "./states";
 
@@ -71,6 +72,7 @@ export function UndoDialog({ job, undo }: { job: Job; undo: Undo }) {
                 The job <strong>{job.display_name}</strong> will be cancelled, and a worker will
                 undo <PendingSteps undo={undo} />. After that, the job can only begin again.
             </p>
+            <SideEffects verb="Cancel" />
         </Dialog>
     );
 }

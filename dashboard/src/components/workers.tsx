@@ -1,6 +1,8 @@
 // The links to a worker's jobs, and the buttons that pause, resume and stop a worker or a host.
-import { post } from "../lib/api";
-import { filterLink } from "../lib/filter";
+import { MAX_PAGE_SIZE, post } from "../lib/api";
+import { filterLink, type Filter } from "../lib/filter";
+import { ONCE, usePoll } from "../lib/poll";
+import type { WorkerList } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
 import { BulkButton, recentlyFailedJobFilters } from "./bulk-actions";
@@ -66,7 +68,7 @@ export function PauseWorkerButton({ worker }: WorkerProps) {
 }
 
 /** The remedy for a bad host: the jobs that failed there run elsewhere. */
-export function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
+function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
     const { worker } = filter;
     return (
         <BulkButton
@@ -77,6 +79,25 @@ export function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
         >
             <PauseForm worker={worker} />
         </BulkButton>
+    );
+}
+
+/** The buttons for a list of one worker's or host's jobs. Only a live one can be paused. */
+export function WorkerFilterButtons({ filter }: { filter: Filter & WorkerProps }) {
+    const { worker, state } = filter;
+    const list = usePoll<WorkerList>("workers", { limit: MAX_PAGE_SIZE }, ONCE).data;
+    const matches = (id: string) =>
+        hostOf(id) === worker ||
+        id.endsWith(worker) ||
+        (worker.includes(":") && id.startsWith(worker));
+    if (!list?.next && !list?.workers.some(({ id }) => matches(id))) return null;
+    return (
+        <>
+            {(!state || state === "dead" || state === "retrying") && (
+                <PauseAndRetryButton filter={filter} />
+            )}
+            <PauseWorkerButton worker={worker} />
+        </>
     );
 }
 

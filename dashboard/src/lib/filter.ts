@@ -14,13 +14,13 @@ export const TERMS = {
     tag: { prefix: "tag:", hint: "tag" },
     group: { prefix: "group:", hint: "group" },
     worker: { prefix: "worker:", hint: "host or worker that ran the job" },
-    newer_than: { prefix: "newer:", hint: "age, such as 1h" },
-    older_than: { prefix: "older:", hint: "age, such as 2d" },
+    newer_than: { prefix: "newer:", hint: "1h, or 2026-11-30T10:00:00Z" },
+    older_than: { prefix: "older:", hint: "2d, or 2026-11-30T10:00:00Z" },
     larger_than: { prefix: "larger:", hint: "payload size, such as 100kB" },
     signal: { prefix: "signal:", hint: "awaited signal, or *" },
     reason: { prefix: "reason:", hint: "why the job is dead, such as timed_out" },
     state: { prefix: "state:", hint: "state, such as running" },
-    search: { prefix: "text:", hint: "whole words or an id; needs no prefix" },
+    search: { prefix: "text:", hint: "words, an error or an id; needs no prefix" },
 };
 
 export type Term = keyof typeof TERMS;

@@ -66,6 +66,9 @@ export function BatchesScreen() {
     );
 }
 
+const canRetry = ({ state, failed_jobs, next }: BatchDetails) =>
+    state !== "cancelled" && (next !== null || failed_jobs.some((job) => job.is_dead));
+
 export function BatchScreen({ id }: { id: string }) {
     const tag = `batch:${id}`;
     const resource = usePoll<BatchDetails>(path`batches/${id}`, { after: route.value.query.after });
@@ -80,11 +83,13 @@ export function BatchScreen({ id }: { id: string }) {
                 <a class="button" href={link("jobs", { tag })}>
                     View jobs
                 </a>
-                <BulkButton
-                    label="Retry failed jobs"
-                    verb="Retry"
-                    filter={{ state: "dead", tag }}
-                />
+                {resource.data && canRetry(resource.data) && (
+                    <BulkButton
+                        label="Retry failed jobs"
+                        verb="Retry"
+                        filter={{ state: "dead", tag }}
+                    />
+                )}
             </PageHeader>
             <Loaded resource={resource}>
                 {(batch) => (

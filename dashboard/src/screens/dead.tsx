@@ -92,7 +92,9 @@ const COLUMNS: Column<DeadGroup>[] = [
             <>
                 <PauseButton queues={[group.queue]} target={{ name: group.display_name }} />
                 <BulkButton label="Retry" verb="Retry" filter={filterOf(group)} />
-                <BulkButton label="Delete" verb="Delete" filter={filterOf(group)} />
+                {group.reason !== "undo_failed" && (
+                    <BulkButton label="Delete" verb="Delete" filter={filterOf(group)} />
+                )}
             </>
         ),
     },
@@ -147,7 +149,9 @@ export function DeadScreen() {
                 {result && result.groups.length > 0 && (
                     <>
                         <BulkButton verb="Retry" filter={filterOf()} />
-                        <BulkButton verb="Delete" filter={filterOf()} />
+                        {query.reason !== "undo_failed" && (
+                            <BulkButton verb="Delete" filter={filterOf()} />
+                        )}
                     </>
                 )}
             </PageHeader>

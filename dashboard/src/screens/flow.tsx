@@ -178,7 +178,7 @@ export function FlowScreen({ id }: { id: string }) {
                     )
                 }
             >
-                {flow && flow.dead > 0 && (
+                {flow && flow.dead > 0 && !["cancelled", "abandoned"].includes(flow.state) && (
                     <DialogButton
                         label="Retry dead jobs"
                         icon={RotateCcw}

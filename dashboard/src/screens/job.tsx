@@ -7,14 +7,13 @@ import { ArgumentList } from "../components/arguments";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
 import { HistoryCoverage, useHistory } from "../components/history";
-import { DeleteButton, JobActions } from "../components/job-actions";
+import { JobActions } from "../components/job-actions";
 import { JobError } from "../components/job-error";
 import { JobProgress, shownState } from "../components/job-state";
 import { PauseButton } from "../components/limits";
 import { Name } from "../components/name";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
-import { SelectionButton } from "../components/selection";
 import { Empty, Loaded, Notice } from "../components/states";
 import { explainRunning, explainWaiting, STEPS_PER_PAGE, StepsCard } from "../components/steps";
 import { Tags } from "../components/tags";
@@ -177,6 +176,7 @@ function Body({ job, steps }: { job: Job; steps?: StepList }) {
                 <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
             )}
             {steps?.running && <Notice tone="info">{explainRunning(steps.running)}</Notice>}
+            {job.retry_refusal && <Notice tone="info">{job.retry_refusal}</Notice>}
             {job.state === "dead" && job.last_error && (
                 <Card title="Error" padded>
                     <JobError {...job.last_error} />
@@ -260,8 +260,6 @@ export function JobScreen({ id }: { id: string }) {
             >
                 {/* Which buttons apply depends on the steps, so those must be loaded first. */}
                 {job && (stepList.data || stepList.error) && <JobActions job={job} steps={steps} />}
-                {job && <SelectionButton verb="Move" jobs={[job]} />}
-                {job && job.state !== "reserved" && <DeleteButton job={job} undo={steps?.undo} />}
             </PageHeader>
             <Loaded resource={resource} notFound={<NotFound />}>
                 {(data) => (

@@ -28,7 +28,7 @@ import { loadBreakdown, valuesOf } from "../lib/breakdown";
 import { isSearch, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";
 import { compact, label, plural } from "../lib/format";
 import { ONCE, usePoll, useResource } from "../lib/poll";
-import { jobTypeLink, linkWith, route } from "../lib/router";
+import { jobLink, jobTypeLink, linkWith, route } from "../lib/router";
 import type { Breakdown, History, Job, JobPage, NewestJobs, Overview } from "../lib/types";
 import { path, withQuery, type Params } from "../lib/url";
 
@@ -40,6 +40,8 @@ const LIST_TIME_LIMIT_MS = 60_000;
 /** How long a search keeps requesting parts of its counts. */
 const COUNT_TIME_LIMIT_MS = 10_000;
 const MIN_BREAKDOWN_JOBS = 10;
+/** Looking up an unknown id reads the whole history, so ordinary words are only searched. */
+const LOOKS_LIKE_ID = /^(?=.*\d)[\w~:.-]{16,}$/;
 const ALL_TAB = "";
 const STATE_TABS = [ALL_TAB, ...WAITING_TABS, "running", "done", "dead", "cancelled"];
 
@@ -104,6 +106,11 @@ function countsOfTabs(states: Record<string, number | null | undefined>): Record
     return { ...counts, [ALL_TAB]: all, waiting, running: sum("reserved") };
 }
 
+function countsOfMatches(matches: Breakdown) {
+    const states = valuesOf(matches, "state").map(({ value, jobs }) => [value, jobs]);
+    return countsOfTabs(Object.fromEntries(states));
+}
+
 interface StateTabsProps {
     filter: Filter;
     /** Describes the done jobs that the store still has. */
@@ -116,8 +123,7 @@ function StateTabs({ filter, history, matches }: StateTabsProps) {
     const overview = usePoll<Overview>("overview", { queue: filter.queue }, INTERVAL_MS).data;
     let counts: Record<string, number> = {};
     if (matches) {
-        const states = valuesOf(matches, "state").map(({ value, jobs }) => [value, jobs]);
-        counts = countsOfTabs(Object.fromEntries(states));
+        counts = countsOfMatches(matches);
     } else if (!isSearch(filter) && overview?.sampled_at && history) {
         // The server counts all jobs periodically, and sets `sampled_at` once it has done so.
         counts = countsOfTabs({ ...overview.totals, done: history.jobs });
@@ -180,10 +186,22 @@ function SharedError({ id }: { id: string }) {
     );
 }
 
+/** Finds a job by its id at once, even if the filter's other terms keep it out of the list. */
+function JobWithId({ id }: { id: string }) {
+    const job = usePoll<Job>(path`jobs/${id}`, {}, ONCE).data;
+    if (!job) return null;
+    return (
+        <Notice tone="info">
+            This is the id of <a href={jobLink(job.id)}>a job in {job.queue}</a>.
+        </Notice>
+    );
+}
+
 interface ListProps {
     filter: Filter;
     /** The queues that have matching jobs. The list's buttons set a pause or limit in each. */
     queues: string[];
+    counts?: Record<string, number>;
 }
 
 function NewestList(props: ListProps) {
@@ -193,7 +211,13 @@ function NewestList(props: ListProps) {
         <LoadedCard resource={list}>
             {({ jobs, complete }) => (
                 <>
-                    <JobList {...props} jobs={jobs} hasMore={false} empty={empty} />
+                    <JobList
+                        {...props}
+                        jobs={jobs}
+                        isComplete={complete && jobs.length < PAGE_SIZE}
+                        hasMore={false}
+                        empty={empty}
+                    />
                     {jobs.length > 0 && (
                         <CardFooter>
                             The newest jobs{!complete && ", except those behind a long backlog"}.
@@ -265,6 +289,7 @@ function MatchingList(props: ListProps) {
                         <JobList
                             {...props}
                             jobs={jobs}
+                            isComplete={page.complete && !after}
                             hasMore={!page.complete}
                             empty={<NoJobs page={page} filter={filter} />}
                         />
@@ -321,7 +346,12 @@ export function JobsScreen() {
                     onCountAll={onCountAll}
                 />
             )}
-            <List filter={filter} queues={queues} />
+            {filter.search && LOOKS_LIKE_ID.test(filter.search) && <JobWithId id={filter.search} />}
+            <List
+                filter={filter}
+                queues={queues}
+                counts={matches?.complete ? countsOfMatches(matches) : undefined}
+            />
             {(!filter.state || filter.state === "done") && (
                 <p class="muted">
                     <HistoryCoverage history={history} />

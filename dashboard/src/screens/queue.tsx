@@ -3,7 +3,7 @@ import { Gauge, Trash2 } from "lucide-preact";
 import { DialogButton } from "../components/action";
 import { stateLabel } from "../components/badge";
 import { BacklogCard } from "../components/breakdown";
-import { MoveQueueButton } from "../components/bulk-actions";
+import { MoveQueueButton, SideEffects } from "../components/bulk-actions";
 import { Dialog } from "../components/dialog";
 import { NumberField } from "../components/form";
 import { LimitsCard } from "../components/limits";
@@ -48,6 +48,7 @@ function ClearDialog({ queue }: { queue: Queue }) {
                 {number(queue.delayed)} delayed and {number(queue.blocked)} blocked), and any that
                 are pushed in the meantime. Running and dead jobs are kept.
             </p>
+            <SideEffects verb="Delete" />
         </Dialog>
     );
 }
@@ -141,13 +142,14 @@ export function QueueScreen({ name }: { name: string }) {
                             icon={Gauge}
                             dialog={<CapacityDialog queue={queue} />}
                         />
-                        <DialogButton
-                            label="Clear"
-                            icon={Trash2}
-                            variant="caution"
-                            disabled={waitingJobs(queue) === 0}
-                            dialog={<ClearDialog queue={queue} />}
-                        />
+                        {waitingJobs(queue) > 0 && (
+                            <DialogButton
+                                label="Clear"
+                                icon={Trash2}
+                                variant="caution"
+                                dialog={<ClearDialog queue={queue} />}
+                            />
+                        )}
                     </>
                 )}
             </PageHeader>

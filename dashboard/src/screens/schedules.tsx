@@ -61,7 +61,9 @@ function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule
     );
 }
 
-function Actions({ schedule: { name, paused } }: { schedule: Schedule }) {
+function Actions({ schedule: { name, paused, held } }: { schedule: Schedule }) {
+    if (held === "unreadable") return null;
+
     async function runNow() {
         const { id, pushed } = await post<ScheduleRun>(path`schedules/${name}/run`);
         return (

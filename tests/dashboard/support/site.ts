@@ -59,6 +59,12 @@ export class Site {
         return execFileSync(PYTHON, [CREATE_FLOW, kind], options).toString().trim();
     }
 
+    sql(statement: string) {
+        const script =
+            "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";
+        execFileSync(PYTHON, ["-c", script, join(this.directory, "queue.db"), statement]);
+    }
+
     repair() {
         writeFileSync(this.repairFile, "");
     }
