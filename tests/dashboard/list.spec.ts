@@ -119,7 +119,7 @@ test("an action on selected rows affects only those", async ({ ui, site }) => {
 
     await select(1);
     await select(3);
-    site.run(["forget", "--state=delayed", ids[1]]);
+    site.run(["delete", ids[1]]);
     await ui.button("Run now").click();
     await ui.button("Run 2 jobs", ui.dialog).click();
     await expect(ui.dialog.getByRole("alert")).toContainText("Enqueued 1 job. Skipped 1");

@@ -58,13 +58,13 @@ export const ACTIONS: Record<Verb, Action> = {
     Cancel: {
         route: "cancel",
         resultVerb: "Cancelled",
-        effect: "Their pending undos and failure hooks will run. You can retry them later.",
+        effect: "You can retry them later. Their pending undos and failure hooks will run, but not Laravel's failed().",
         destructive: true,
     },
     Stop: {
         route: "cancel",
         resultVerb: "Stopping",
-        effect: "The jobs will be killed, and their pending undos and failure hooks will run.",
+        effect: "The jobs will be killed and kept as cancelled. Their pending undos will run.",
         destructive: true,
     },
     Delete: {

@@ -12,7 +12,7 @@
 import { Ban, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2, Undo2 } from "lucide-preact";
 import { post } from "../lib/api";
 import { link, navigate } from "../lib/router";
-import type { Cancelled, Job, StepList, Undo } from "../lib/types";
+import type { ActionResult, Job, StepList, Undo } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
 import { SideEffects } from "./bulk-actions";
@@ -44,11 +44,10 @@ function DeleteDialog({ job }: { job: Job }) {
 
 function CancelDialog({ job }: { job: Job }) {
     async function cancel() {
-        const { pending: isStillRunning, undoing } = await post<Cancelled>(
-            path`jobs/${job.id}/cancel`,
-        );
-        if (undoing) return WILL_BE_UNDONE;
-        return isStillRunning ? "Asked the running job to stop." : "Cancelled the job.";
+        const { jobs } = await post<ActionResult>(path`jobs/${job.id}/cancel`);
+        return jobs[0]?.outcome === "requested"
+            ? `Cancelling the job (${jobs[0].reason}).`
+            : "Cancelled the job.";
     }
     return (
         <Dialog

@@ -8,8 +8,8 @@ import { withQuery, type Params } from "./url";
 
 const TIMEOUT_MS = 60_000;
 
-/** These have no timeout: a bulk deletion can read the whole store, and a move a whole queue. */
-const SLOW_ENDPOINTS = /^bulk\/(delete|move)/;
+/** These have no timeout, because one request can read all selected jobs to keep their order. */
+const SLOW_ENDPOINTS = /^bulk\/(retry|move)/;
 
 /** The `limit` of a request that wants as much of a list as one reply can hold. */
 export const MAX_PAGE_SIZE = 200;

@@ -3,11 +3,11 @@ import type { components } from "./schema";
 
 type Schemas = components["schemas"];
 
+export type ActionResult = Schemas["ActionResult"];
 export type Attempt = Schemas["Attempt"];
 export type Breakdown = Schemas["Breakdown"];
 export type BreakdownValue = Schemas["BreakdownValue"];
 export type BulkResult = Schemas["BulkResult"];
-export type Cancelled = Schemas["Cancelled"];
 export type Cleared = Schemas["Cleared"];
 export type DeadGroup = Schemas["DeadGroup"];
 export type DeadGroups = Schemas["DeadGroups"];
@@ -35,7 +35,6 @@ export type Pause = Schemas["Pause"];
 export type Queue = Schemas["Queue"];
 export type QueueList = Schemas["QueueList"];
 export type QueueSummary = Schemas["QueueSummary"];
-export type Retried = Schemas["Retried"];
 export type Schedule = Schemas["Schedule"];
 export type ScheduleList = Schemas["ScheduleList"];
 export type ScheduleRun = Schemas["ScheduleRun"];

@@ -24,20 +24,12 @@ import {
 } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link } from "../lib/router";
-import type { Cancelled, Flow, FlowDetails, FlowMember, Retried } from "../lib/types";
+import type { ActionResult, Flow, FlowDetails, FlowMember } from "../lib/types";
 import { path } from "../lib/url";
 
 function RetryDialog({ flow }: { flow: Flow }) {
-    async function retry(_values: unknown, closed: AbortSignal) {
-        let affected = 0;
-        let hasMore: boolean;
-        // One request retries only some of the jobs. The comparison with flow.dead ends the loop
-        // even if the retried jobs die again at once.
-        do {
-            const reply = await post<Retried>(path`flows/${flow.id}/retry`);
-            affected += reply.affected;
-            hasMore = !reply.complete && reply.affected > 0 && affected < flow.dead;
-        } while (hasMore && !closed.aborted);
+    async function retry() {
+        const { affected } = await post<ActionResult>(path`flows/${flow.id}/retry`);
         return `Retried ${plural(affected, "job")}.`;
     }
     return (
@@ -56,7 +48,8 @@ function RetryDialog({ flow }: { flow: Flow }) {
 
 function CancelDialog({ flow }: { flow: Flow }) {
     async function cancel() {
-        const { pending } = await post<Cancelled>(path`flows/${flow.id}/cancel`);
+        const { jobs } = await post<ActionResult>(path`flows/${flow.id}/cancel`);
+        const pending = jobs[0]?.outcome === "requested";
         return `Cancelled the flow.${pending ? " Its running jobs have been asked to stop." : ""}`;
     }
     const jobs = flow.state === "unreadable" ? "all members" : plural(flow.pending, "pending job");
