@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/activity_log.h"
 #include "util/error.h"
 
 enum {
@@ -89,23 +90,24 @@ int jobq__history_read(jobq__history_reader *reader)
     return rc;
 }
 
-/* Overwrites a stored chunk with the summaries in `kept`, and counts `deleted` jobs as removed in
- * both the chunk and the day's totals. */
-static int replace_chunk(jobq__store *store, const jobq_activity *chunk, const jobq__buf *kept,
-                         int64_t deleted)
+/* Adds the entries to `writes` that overwrite a chunk with the summaries in `kept`, and count
+ * `deleted` jobs as removed in both the chunk and the day's totals. */
+static int replace_chunk(jobq__arena *arena, const jobq_activity *chunk, const jobq__buf *kept,
+                         int64_t deleted, jobq__buf *writes)
 {
     enum { CHUNK, TOTALS };
     jobq_activity entries[] = {*chunk, jobq__history_totals_deleted(chunk, deleted)};
 
-    entries[CHUNK].data = jobq__slice(kept->p ? kept->p : "", kept->n);
+    entries[CHUNK].data = jobq__arena_slice(arena, kept->p ? kept->p : "", kept->n);
     /* The store adds these sums to the stored ones, so they must contain only the change. */
     memset(entries[CHUNK].sums, 0, sizeof(entries[CHUNK].sums));
     entries[CHUNK].sums[JOBQ__SUM_REMOVED_JOBS] = deleted;
-    return jobq__store_add_activity(store, entries, JOBQ_ARRAY_LENGTH(entries));
+    jobq__buf_add(writes, entries, sizeof(entries));
+    return entries[CHUNK].data.p ? 0 : jobq__error_nomem();
 }
 
-static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
-                             jobq__summary_selector selects, void *context)
+static int delete_from_chunk(jobq__arena *arena, const jobq_activity *chunk,
+                             jobq__summary_selector selects, void *context, jobq__buf *writes)
 {
     jobq_slice unread = chunk->data;
     jobq__ended_attempt job;
@@ -131,7 +133,7 @@ static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
             rc = jobq__error_nomem();
     }
     if (rc >= 0 && deleted > 0)
-        rc = replace_chunk(store, chunk, &kept, deleted);
+        rc = replace_chunk(arena, chunk, &kept, deleted, writes);
     jobq__buf_free(&kept);
     return rc;
 }
@@ -139,9 +141,13 @@ static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
 int jobq__summaries_delete_page(jobq__history_reader *reader, jobq__summary_selector selects,
                                 void *context)
 {
+    jobq__buf writes = {0};
     int rc = jobq__history_read(reader);
 
     for (size_t i = 0; i < reader->count && rc == 0; i++)
-        rc = delete_from_chunk(reader->store, &reader->chunks[i], selects, context);
+        rc =
+            delete_from_chunk(&reader->memory.arena, &reader->chunks[i], selects, context, &writes);
+    rc = rc < 0 ? rc : jobq__activity_write(reader->store, &writes);
+    jobq__buf_free(&writes);
     return rc;
 }
