@@ -37,38 +37,52 @@ int jobq__move_check_job(jobq__store *store, const jobq_record *job, const char 
     return rc;
 }
 
+void jobq__move_checker_init(jobq__move_checker *checker, jobq__store *store, const char *source,
+                             const char *target)
+{
+    jobq__txn_init(&checker->source, store, jobq__slice_text(source));
+    jobq__txn_init(&checker->target, store, jobq__slice_text(target));
+    checker->has_read_pause = false;
+}
+
+void jobq__move_checker_free(jobq__move_checker *checker)
+{
+    jobq__txn_free(&checker->source);
+    jobq__txn_free(&checker->target);
+}
+
+void jobq__move_checker_prefetch(jobq__move_checker *checker, jobq_slice group)
+{
+    jobq__txn_prefetch(&checker->source, jobq__group_rule_key(&checker->source, group));
+    jobq__txn_prefetch(&checker->target, jobq__group_rule_key(&checker->target, group));
+}
+
 typedef struct {
     bool is_ordered, is_paused;
 } group_rules;
 
-/* Finds out whether the limits of `queue` make the group run in order, and whether it is paused. */
-static int read_rules(jobq__store *store, const char *queue, jobq_slice group, group_rules *out)
+static int read_rules(jobq__txn *txn, jobq_slice group, group_rules *out)
 {
     jobq__shared_rules shared;
     jobq__rule rule;
-    jobq__txn txn;
-    int rc;
 
-    jobq__txn_init(&txn, store, jobq__slice_text(queue));
-    jobq__shared_rules_load(&txn, &shared);
-    jobq__rule_for_group(&txn, &shared, group, &rule);
+    jobq__shared_rules_load(txn, &shared);
+    jobq__rule_for_group(txn, &shared, group, &rule);
     out->is_ordered = rule.ordered == JOBQ__ORDERED_YES;
-    out->is_paused = jobq__group_is_paused(&txn, &shared, group);
-    rc = txn.error;
-    jobq__txn_free(&txn);
-    return rc;
+    out->is_paused = jobq__group_is_paused(txn, &shared, group);
+    return txn->error;
 }
 
-/* Returns 1 if the queue is paused, 0 if not, or an error code. */
-static int is_queue_paused(jobq__store *store, const char *queue)
+static int read_source_pause(jobq__move_checker *checker)
 {
     jobq_batch batch = {0};
     jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &batch};
-    int rc = jobq__store_control(store, &control);
+    const int rc = jobq__store_control(checker->source.store, &control);
 
-    if (rc == 0)
-        rc = jobq__pause_until(control.pauses, jobq__slice_text(queue),
-                               /* ignore_global */ false) != JOBQ__NOT_PAUSED;
+    checker->has_read_pause = rc == 0;
+    checker->is_source_paused =
+        rc == 0 && jobq__pause_until(control.pauses, checker->source.queue,
+                                     /* ignore_global */ false) != JOBQ__NOT_PAUSED;
     jobq__batch_free(&batch);
     return rc;
 }
@@ -76,27 +90,24 @@ static int is_queue_paused(jobq__store *store, const char *queue)
 /* The jobs of an ordered group run one after another, but each queue enforces that separately. Such
  * a group may therefore move only as a whole, while it is paused in the source, and to a queue in
  * which it is ordered too. */
-int jobq__move_check_group(jobq__store *store, const char *source, const char *target,
-                           jobq_slice group, bool is_whole, const char **refusal_out)
+int jobq__move_check_group(jobq__move_checker *checker, jobq_slice group, bool is_whole,
+                           const char **refusal_out)
 {
     group_rules in_source, in_target;
-    bool is_source_paused;
-    int rc = read_rules(store, source, group, &in_source);
+    int rc = read_rules(&checker->source, group, &in_source);
 
     if (rc < 0 || !in_source.is_ordered)
         return rc;
-    rc = read_rules(store, target, group, &in_target);
+    rc = read_rules(&checker->target, group, &in_target);
+    if (rc == 0 && !checker->has_read_pause)
+        rc = read_source_pause(checker);
     if (rc < 0)
         return rc;
-    rc = is_queue_paused(store, source);
-    if (rc < 0)
-        return rc;
-    is_source_paused = rc > 0 || in_source.is_paused;
 
     if (!in_target.is_ordered)
         *refusal_out = "its group is ordered, but not in the target queue; set that limit there, "
                        "and pause the group in its present queue";
-    else if (!is_source_paused)
+    else if (!checker->is_source_paused && !in_source.is_paused)
         *refusal_out = "its group is ordered, and would run in both queues; pause the group in its "
                        "present queue first";
     else if (!is_whole)

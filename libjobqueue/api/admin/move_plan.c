@@ -20,6 +20,8 @@
 #include "api/admin/move_check.h"
 #include "util/error.h"
 
+enum { GROUPS_PER_READ = 1000 };
+
 /* Returns the due time that keeps the job's place in the target, which sorts by that time.
  *
  * Suppose that A was pushed at 10:00 and B at 10:01. A fails, and its retry is due at 10:05. Only a
@@ -80,10 +82,16 @@ static int compare_groups(const void *left, const void *right)
     return order ? order : strcmp(a->group, b->group);
 }
 
+/* A store call takes the waiting or the dead jobs of one queue, so those stay together. */
 static int compare_run_order(const void *left, const void *right)
 {
     const jobq__move_candidate *a = left, *b = right;
+    const int order = strcmp(a->job.queue, b->job.queue);
 
+    if (order != 0)
+        return order;
+    if (a->is_dead != b->is_dead)
+        return a->is_dead ? 1 : -1;
     if (a->available_at_ms != b->available_at_ms)
         return a->available_at_ms < b->available_at_ms ? -1 : 1;
     if (a->sequence != b->sequence)
@@ -109,9 +117,8 @@ static void remove_duplicates(jobq__move_plan *plan)
  * A group is "whole" if none of its jobs stays behind. One stays if it has a refusal, or if it is
  * not in the plan, in which case the caller lists the group in `partial_groups`. A caller that
  * cannot tell, as in a move by id, passes NULL, and no group counts as whole. */
-static int refuse_group_if_unmovable(jobq__store *store, const char *target,
-                                     jobq__id_set *partial_groups, jobq__move_candidate *jobs,
-                                     size_t count)
+static int refuse_group_if_unmovable(jobq__move_checker *checker, jobq__id_set *partial_groups,
+                                     jobq__move_candidate *jobs, size_t count)
 {
     const jobq_slice group = jobq__slice_text(jobs[0].group);
     bool is_whole = partial_groups && !jobq__id_set_has(partial_groups, group);
@@ -121,37 +128,60 @@ static int refuse_group_if_unmovable(jobq__store *store, const char *target,
     for (size_t i = 0; i < count; i++)
         if (jobs[i].refusal)
             is_whole = false;
-    rc = jobq__move_check_group(store, jobs[0].job.queue, target, group, is_whole, &refusal);
+    rc = jobq__move_check_group(checker, group, is_whole, &refusal);
     for (size_t i = 0; i < count; i++)
         if (!jobs[i].refusal)
             jobs[i].refusal = refusal;
     return rc;
 }
 
+/* Returns the index after the group that begins at `first`. */
+static size_t find_group_end(const jobq__move_plan *plan, size_t first)
+{
+    size_t end = first + 1;
+
+    while (end < plan->count && compare_groups(&plan->jobs[first], &plan->jobs[end]) == 0)
+        end++;
+    return end;
+}
+
+/* Checks the next groups of one queue from the index *next, which it advances. */
 static int refuse_unmovable_groups(jobq__move_plan *plan, jobq__store *store, const char *target,
-                                   jobq__id_set *partial_groups)
+                                   jobq__id_set *partial_groups, size_t *next)
 {
     jobq__move_candidate *jobs = plan->jobs;
+    const char *source = jobs[*next].job.queue;
+    jobq__move_checker checker;
+    size_t end = *next;
     int rc = 0;
 
-    qsort(jobs, plan->count, sizeof(*jobs), compare_groups);
-    for (size_t first = 0, end = 0; first < plan->count && rc == 0; first = end) {
-        while (end < plan->count && compare_groups(&jobs[first], &jobs[end]) == 0)
-            end++;
-        if (*jobs[first].group)
-            rc =
-                refuse_group_if_unmovable(store, target, partial_groups, jobs + first, end - first);
+    jobq__move_checker_init(&checker, store, source, target);
+    for (int n = 0; n < GROUPS_PER_READ; n++) {
+        jobq__move_checker_prefetch(&checker, jobq__slice_text(jobs[end].group));
+        end = find_group_end(plan, end);
+        if (end == plan->count || strcmp(jobs[end].job.queue, source) != 0)
+            break;
     }
+    while (*next < end && rc == 0) {
+        const size_t first = *next;
+
+        *next = find_group_end(plan, first);
+        if (*jobs[first].group)
+            rc = refuse_group_if_unmovable(&checker, partial_groups, jobs + first, *next - first);
+    }
+    jobq__move_checker_free(&checker);
     return rc;
 }
 
 int jobq__move_plan_finish(jobq__move_plan *plan, jobq__store *store, const char *target,
                            jobq__id_set *partial_groups)
 {
-    int rc;
+    int rc = 0;
 
     remove_duplicates(plan);
-    rc = refuse_unmovable_groups(plan, store, target, partial_groups);
+    qsort(plan->jobs, plan->count, sizeof(*plan->jobs), compare_groups);
+    for (size_t next = 0; next < plan->count && rc == 0;)
+        rc = refuse_unmovable_groups(plan, store, target, partial_groups, &next);
     qsort(plan->jobs, plan->count, sizeof(*plan->jobs), compare_run_order);
     return rc;
 }
