@@ -18,7 +18,7 @@ MAIN_TESTS=(
     tests/docs/test_{five_minutes,from_celery}.py
     tests/integration/test_{job_lifecycle,limits,pool,rescue,signals,steps,timeouts,transactional_push}.c
     python-ext/tests/test_{arguments,asyncio,flows,guarantees,payload,queue,steps,tasks,testing,transactions,undos,worker}.py
-    tests/interop/test_{interop,parity}.py
+    tests/interop/test_{action_selection,interop,parity}.py
     tests/cli/{inspect,push}.bats
     tests/server/test_{api,http}.py
 )

@@ -4,7 +4,8 @@
  * that would not run anyway is skipped (retry_check.h).
  *
  * The jobs of a group must be retried in the order of their pushes, but the stores do not list them
- * in that order. They are therefore collected, and are sorted and retried after the scan.
+ * in that order. They are therefore collected, and are sorted and retried after the scan. Dead
+ * jobs with a unique key are treated like them, so that the oldest one gets the key.
  *
  * A call with a time budget may stop early, and return a cursor for the next call. The cursor
  * cannot hold the collected jobs, so they must be read again. Suppose that A1, A2 and A3 were
@@ -47,7 +48,9 @@ typedef struct {
     int64_t enqueued_at_ms, sequence; /* the latter orders the pushes of one millisecond */
     int64_t fence;
     const char *required_ancestor; /* the id of a (grand)parent job to retry first, or NULL */
+    jobq_slice unique;             /* the key that a dead job must take again */
     bool is_dead, discards_steps;
+    bool loses_key; /* in a dry run: to an older job of this action */
 } retry_item;
 
 typedef struct {
@@ -77,6 +80,7 @@ static retry_item item_of(const jobq_record *job)
                         .enqueued_at_ms = job->enqueued_at_ms,
                         .sequence = job->sequence,
                         .fence = job->fence,
+                        .unique = job->state == JOBQ_DEAD ? job->unique : jobq__slice(NULL, 0),
                         .is_dead = job->state == JOBQ_DEAD};
 }
 
@@ -102,6 +106,11 @@ static int append_item(retry_list *list, const jobq_record *job, retry_item item
         item.job.reason = jobq__arena_copy(&list->strings, reason, strlen(reason));
     if (ancestor)
         item.required_ancestor = jobq__arena_copy(&list->strings, ancestor, strlen(ancestor));
+    if (item.unique.p) {
+        item.unique = jobq__arena_slice(&list->strings, item.unique.p, item.unique.n);
+        if (!item.unique.p)
+            return jobq__error_nomem();
+    }
     jobq__buf_add(&list->items, &item, sizeof(item));
     if ((reason && !item.job.reason) || (ancestor && !item.required_ancestor) || list->items.failed)
         return jobq__error_nomem();
@@ -116,6 +125,36 @@ static retry_item *sort_list(retry_list *list)
     return (void *)list->items.p;
 }
 
+static int compare_keys(const retry_item *a, const retry_item *b)
+{
+    const int order = strcmp(a->job.queue, b->job.queue);
+
+    return order ? order : jobq__slice_compare(a->unique, b->unique);
+}
+
+static int compare_keys_and_push_order(const void *a, const void *b)
+{
+    const int order = compare_keys(a, b);
+
+    return order ? order : compare_push_order(a, b);
+}
+
+/* In a dry run no job takes its unique key, so the store cannot see these conflicts. */
+static void predict_key_conflicts(retry_list *list)
+{
+    retry_item *items = (void *)list->items.p;
+    const retry_item *previous = NULL;
+
+    if (list->count > 0)
+        qsort(items, list->count, sizeof(*items), compare_keys_and_push_order);
+    for (size_t i = 0; i < list->count; i++) {
+        if (!items[i].unique.p || items[i].job.reason)
+            continue;
+        items[i].loses_key = previous && compare_keys(previous, &items[i]) == 0;
+        previous = &items[i];
+    }
+}
+
 static void clear_list(retry_list *list)
 {
     jobq__buf_free(&list->items);
@@ -126,8 +165,12 @@ static void clear_list(retry_list *list)
 /* ---- sending jobs to the store --------------------------------------------------------------- */
 
 /* JOBQ_ENOTFOUND is not reported, because the job is no longer dead or delayed. */
-static void report_result(jobq__action_run *run, jobq_action_job job, int result)
+static void report_result(jobq__action_run *run, const retry_item *item, int result)
 {
+    const jobq_action_job job = item->job;
+
+    if (result == 0 && item->loses_key)
+        result = JOBQ_EEXISTS;
     if (result == 0)
         jobq__action_report(run, job, JOBQ_JOB_CHANGED, NULL);
     else if (result == JOBQ_EEXISTS)
@@ -226,7 +269,7 @@ static int send_batch(const retry_call *call, retry_item *items, size_t n)
         if (items[i].job.reason)
             jobq__action_report(run, items[i].job, JOBQ_SKIP_REFUSED, items[i].job.reason);
         else
-            report_result(run, items[i].job, results[sent++]);
+            report_result(run, &items[i], results[sent++]);
     }
     return jobq__action_progress(run);
 }
@@ -301,7 +344,8 @@ static int check_job(retry_call *call, const jobq_info *job, retry_item *out)
 static bool needs_push_order(const jobq__action_run *run, const jobq_info *job,
                              const retry_item *item)
 {
-    return run->targets || item->required_ancestor || (job->group.p && !run->action->dry_run);
+    return run->targets || item->required_ancestor || item->unique.p ||
+           (job->group.p && !run->action->dry_run);
 }
 
 /* Handles a job of the first scan. Jobs with a group are only collected. The others are retried
@@ -334,7 +378,7 @@ static int add_remaining_grouped(void *context, const jobq_info *job)
     retry_item item = item_of(job->record);
     int rc;
 
-    if (!job->group.p || compare_push_order(&item, &last) <= 0)
+    if (!needs_push_order(call->run, job, &item) || compare_push_order(&item, &last) <= 0)
         return 0;
     rc = check_job(call, job, &item);
     return rc < 0 ? rc : append_item(&call->grouped, job->record, item);
@@ -351,8 +395,11 @@ static int retry_grouped(retry_call *call)
     const jobq__action_run *run = call->run;
     const int64_t now_ms = jobq__clock_mono_ms();
     const int64_t earliest_end_ms = now_ms + (now_ms - run->started_ms);
-    retry_item *jobs = sort_list(&call->grouped);
+    retry_item *jobs;
 
+    if (run->action->dry_run)
+        predict_key_conflicts(&call->grouped);
+    jobs = sort_list(&call->grouped);
     call->phase = PHASE_GROUPS;
     for (size_t done = 0; done < call->grouped.count;) {
         const size_t n = next_batch_size(jobs + done, call->grouped.count - done);
