@@ -79,7 +79,7 @@ final class AgedStore
             'settle' => fn() => $reserved->job->done() === null,
             ...$round % 2
                 ? ['retry' => fn() => $queue->retry($old['dead'])]
-                : ['forget' => fn() => $queue->delete($old['dead'])],
+                : ['delete' => fn() => $queue->delete($old['dead'])],
         ];
     }
 }

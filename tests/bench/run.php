@@ -221,7 +221,7 @@ const TARGETS = [
     'aged_reserve' => ['aged store against small: reserve', 'ms', 'small_reserve', '<= ratio', 2],
     'aged_settle' => ['aged store against small: acknowledge', 'ms', 'small_settle', '<= ratio', 2],
     'aged_retry' => ['aged store against small: retry a dead job', 'ms', 'small_retry', '<= ratio', 2],
-    'aged_forget' => ['aged store against small: forget a dead job', 'ms', 'small_forget', '<= ratio', 2],
+    'aged_delete' => ['aged store against small: delete a dead job', 'ms', 'small_delete', '<= ratio', 2],
     'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'tag_limited_drain' => ['drain under a limit by tag, against by group', '/s', 'limited_drain', '>= ratio', 0.5],

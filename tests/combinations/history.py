@@ -75,11 +75,6 @@ def was_moved(job):
     return any(after["queue"] != job["queue"] for after in job["after"])
 
 
-def is_erasure(action):
-    selects_person = {"tag", "arg", "group"} & set(action["filter"] or ())
-    return (action["verb"], action["state"]) == ("delete", "any") and bool(selects_person)
-
-
 class History:
     def __init__(self, entries, is_live):
         self.is_live = is_live
@@ -111,7 +106,7 @@ class History:
     def collect_rules(self, kind):
         rules = []
         for change in (change for change in self.events["rule"] if change["kind"] == kind):
-            subject, options, began = change["subject"], change["options"], change["began"]
+            subject, options, began = (change["subject"], change["options"], change["began"])
             for rule in rules:
                 if rule.subject == subject:
                     rule.last = min(rule.last, began)
@@ -150,11 +145,8 @@ class History:
         return [action for action in actions if action["at"] > after and action["began"] < before]
 
     def may_select(self, action, token):
-        """While workers run, a filter can select a job that the listing before it did not show.
-
-        An erasure also selects done jobs, and members that are not enqueued yet (rule F10).
-        """
-        if is_erasure(action) or self.is_live and action["filter"] is not None:
+        """While workers run, a filter can select a job that the listing before it did not show."""
+        if self.is_live and action["filter"] is not None:
             return self.may_match(self.specs[token], action["filter"])
         return any(job["token"] == token for job in action["jobs"])
 
@@ -163,16 +155,6 @@ class History:
         actions = self.actions(*verbs, after=max(after, self.created_after[token]), before=before)
         tokens = [spec["token"] for spec in self.lineage(token)]
         return any(self.may_select(action, token) for action in actions for token in tokens)
-
-    def may_have_erased_member(self, flow):
-        return any(
-            self.may_select(action, token)
-            for token, spec in self.specs.items()
-            if spec.get("flow") == flow
-            for action in filter(
-                is_erasure, self.actions("delete", after=self.created_after[token])
-            )
-        )
 
     # ---- jobs
 

@@ -43,14 +43,14 @@ class Live(Trial):
         if not self.workers:
             self.run_until_idle()
 
-    def erase(self):
+    def delete_everything(self):
         """A killed pool may still have a failure hook that it has run, which no listing shows."""
         killed = {kill["pool"] for kill in self.ledger.read("kill")}
         self.wait_for(
             "the leases of killed pools to end",
             lambda: killed.isdisjoint(worker["name"] for worker in self.queue.workers()),
         )
-        super().erase()
+        super().delete_everything()
 
     def spawn(self, index):
         name, (queues, options) = f"pool{next(self.serial)}", POOLS[index]
@@ -124,7 +124,7 @@ class Live(Trial):
 
         if not self.paused_pool:
             return
-        (name, id, since), self.paused_pool, notices = self.paused_pool, None, count_notices()
+        (name, id, since), self.paused_pool, notices = (self.paused_pool, None, count_notices())
         for run in History(self.ledger.read(), is_live=True).runs:
             if run.pool == name and run.fetched_after > since:
                 self.ledger.report("worker_pause", f"{name} ran {run.token}")

@@ -12,7 +12,7 @@ from trial import Trial
 from workload import HOUR, QUEUES, group_of, is_ordered
 
 # The operations after which the stores' lists of jobs are compared.
-LISTED_AFTER = ("work", "cancel", "retry", "forget", "clear", "move", "transaction")
+LISTED_AFTER = ("work", "cancel", "retry", "delete", "clear", "move", "transaction")
 
 
 def await_next_millisecond():

@@ -11,11 +11,14 @@ import subprocess
 import time
 from functools import partial
 
-from history import is_erasure
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
 from workload import QUEUES, has_undos, in_queue, matches, message, with_new_tokens
 
 PAGE = 200
+
+
+class CommandFailed(ValueError):
+    pass
 
 
 def token_of(job):
@@ -94,7 +97,7 @@ class Operator:
         """Checks rule B6: a job has the fields of its last push, whatever rule holds it."""
         spec, options = job.payload, job.payload["options"]
         stored = job.name, job.group, job.priority
-        pushed = spec["name"], options.get("group"), options.get("priority", job.priority)
+        pushed = (spec["name"], options.get("group"), options.get("priority", job.priority))
         if stored != pushed:
             self.ledger.report("stored_fields", f"{token_of(job)} has {stored}, not {pushed}")
 
@@ -109,7 +112,7 @@ class Operator:
         except NotFound:
             pass
         except ActionIncomplete as refusal:
-            if "undo" in str(refusal):
+            if refusal.reasons[job.id] == "pending_undos":
                 names = (f"step{index}" for index in range(len(job.payload["steps"])))
                 unlisted = set(names) - {step.name for step in steps}
         return sorted(unlisted | {step.name for step in steps if step.has_pending_undo})
@@ -204,10 +207,15 @@ class Operator:
 
     def do_cancel_flow(self, pick):
         token = pick_from(list(self.flows)[-4:], pick)
-        if was_cancelled := self.queue.cancel(self.flows[token]):
-            self.ledger.write("flow_cancelled", token=token)
-            self.record_waiting_jobs()
-        return token, was_cancelled
+        try:
+            self.queue.cancel(self.flows[token])
+        except ActionIncomplete:
+            if not self.queue.find_flow(self.flows[token]).finished_at:
+                raise
+            return token, False
+        self.ledger.write("flow_cancelled", token=token)
+        self.record_waiting_jobs()
+        return token, True
 
     def do_signal(self, pick):
         jobs = self.jobs("waiting", "reserved", "dead")
@@ -281,15 +289,14 @@ class Operator:
         began = time.monotonic()
         try:
             count = int(call())
-        except (ActionIncomplete, DuplicateJob, NotFound, ValueError) as failure:
+        except (ActionIncomplete, CommandFailed) as failure:
             count, error = getattr(failure, "affected", None), failure
         returned = time.monotonic()
         for job in selected:
             after = self.queue.find(job["id"])
             job["after"] = after and self.describe_with_undos(after)
         request = dict(verb=verb, filter=filter, state=state)
-        named_flow = next((token for token, id in self.flows.items() if id in str(error)), None)
-        reply = dict(count=count, error=error and repr(error), named_flow=named_flow)
+        reply = dict(count=count, error=error and repr(error))
         times = dict(listed=listed, began=began, returned=returned)
         self.ledger.write("action", **request, **reply, **times, flows=flows, jobs=selected)
         if verb == "delete" and state == "any":
@@ -349,14 +356,14 @@ class Operator:
         return self.act("retry", select, lambda: self.queue.retry(id), {}, "flow")
 
     def run_with_edits(self, *arguments, **values):
-        """Runs a command with --set, and returns its output. Raises ValueError for a refusal."""
+        """Runs a command with --set, and returns its output."""
         command = [os.environ["JOBQUEUE_BIN"], *arguments, f"--dsn={self.store.dsn}"]
         command += [f"--set={name}:={json.dumps(value)}" for name, value in values.items()]
         done = subprocess.run(command, capture_output=True, text=True)
         if done.returncode not in (0, 1):
             self.ledger.report("unexpected_error", f"{arguments}: {done.stderr}")
         if done.returncode:
-            raise ValueError(done.stderr)
+            raise CommandFailed(done.stderr)
         return done.stdout.strip()
 
     def do_rerun(self, pick):
@@ -370,7 +377,7 @@ class Operator:
         began = time.monotonic()
         try:
             id = self.run_with_edits("rerun", job.id, **changes)
-        except ValueError as refusal:
+        except CommandFailed as refusal:
             if "is full" in str(refusal):
                 return self.record_push(spec, QueueFull(str(refusal)), began)
             has_key = job.unique and "unique key" in str(refusal)
@@ -394,7 +401,7 @@ class Operator:
 
         if state == "dead":
             return self.act_on_job("retry", job, partial(edit, "--fresh") if fresh else edit)
-        with contextlib.suppress(ValueError):  # for its steps, unique key or flow
+        with contextlib.suppress(CommandFailed):  # for its steps, unique key or flow
             return token_of(job), edit()
 
     def do_run_now(self, filter):
@@ -403,20 +410,19 @@ class Operator:
         except ActionIncomplete as incomplete:  # rule F4: suspended jobs are refused
             return incomplete.affected, incomplete.skipped
 
-    def do_forget(self, pick):
+    def do_delete(self, pick):
         job = pick_from(self.jobs("dead", "waiting"), pick)
         state = "dead" if job.state == "dead" else "waiting"
         return self.act_on_job("delete", job, lambda: self.queue.delete(job.id, state=state))
 
-    def do_forget_all(self, filter, state):
+    def do_delete_all(self, filter, state):
         call = partial(self.queue.delete, state=state, **filter)
-        earlier = {job.id for job in self.jobs("waiting", "dead")}
+        others = [job for job in self.jobs("waiting", "dead") if not is_selected(job, filter)]
         count, error = self.act_on_filter(
             "delete", filter, state or "dead", call, with_cancelled=state != "dead"
         )
-        if not error and is_erasure({"verb": "delete", "state": state, "filter": filter}):
-            remaining = [token_of(job) for job in self.jobs("waiting", "dead") if job.id in earlier]
-            self.ledger.write("erased", filter=filter, remaining=remaining)
+        jobs = [(token_of(job), bool(self.queue.find(job.id))) for job in others]
+        self.ledger.write("unselected", filter=filter, jobs=jobs)
         return count, error
 
     def do_clear(self, queue):

@@ -9,7 +9,7 @@ import stores
 from checks import CHECKS
 from defects import following, ignoring, overriding, raising, repeating, replacing
 from history import History
-from jobqueue import NotFound, Queue, QueueFull
+from jobqueue import Queue, QueueFull
 from lockstep import Lockstep
 from run import Verdict
 from workload import HOUR, order_groups
@@ -81,11 +81,12 @@ SCENARIOS = {
         work(),
         ("cancel_all", {"filter": {"tag": "red"}, "state": "waiting", "hard": False}),
     ],
-    "delete": [push("x"), ("forget", {"pick": 0})],
-    "erase": [
+    "delete": [push("x"), ("delete", {"pick": 0})],
+    "delete_by_filter": [
+        push("z", delay=3600),
         push("x", does={"steps": [CALL]}, group="shop:1"),
         work(),
-        ("forget_all", {"filter": {"group": "shop:1"}, "state": "any"}),
+        ("delete_all", {"filter": {"group": "shop:1"}, "state": "any"}),
     ],
     "full": [CAPACITY, push("x"), push("y"), CANCEL, push("z")],
     "retry": [push("x", does=FAILS), work(), RETRY_ALL],
@@ -146,7 +147,7 @@ SCENARIOS = {
     ],
     "chain": [chain()],
     "cancel_saga": [SAGA, work(), CANCEL, COPY],
-    "delete_saga": [SAGA, work(), ("forget", {"pick": 0})],
+    "delete_saga": [SAGA, work(), ("delete", {"pick": 0})],
     "failed_undo": [push("x", does={"steps": [UNDOABLE, FAULTY]}), work(), COPY],
     "failed_undo_of_call": [
         push("x", does={"steps": [{**UNDOABLE_CALL, "undo": ["raise before"] * 2}], **FAILS})
@@ -206,12 +207,20 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("action_is_complete", "cancel_paused", overriding("cancel", "tag", dry_run=True)),
     ("action_is_complete", "delete", ignoring("delete", 0)),
     ("action_is_complete", "retry", ignoring("retry", 0)),
-    ("failure_has_reason", "cancel", raising("cancel", NotFound("no such job"))),
+    (
+        "failure_has_reason",
+        "cancel",
+        replacing("cancel", lambda queue, id, hard: Queue.cancel(queue, [id, "unknown"])),
+    ),
     ("counts", "cancel_paused", following("cancel", lambda queue, count: count - 1)),
     ("counts", "retry", following("retry", lambda queue, count: count + 1)),
     ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
     ("stays_removed", "cancel_paused", HidingQueue),
-    ("erasure_leaves_no_derived_job", "erase", overriding("delete", "group", state="waiting")),
+    (
+        "deletion_spares_others",
+        "delete_by_filter",
+        overriding("delete", "group", group=None, all=True),
+    ),
     ("cancelling_makes_room", "full", raising("push", QueueFull("the queue is full"))),
     ("worker_pause", "pause_host", following("reserve", lambda queue, job: True)),
     ("unknown_worker", "restart", ignoring("restart_workers")),

@@ -59,7 +59,7 @@ class Trial(Operator):
             for operation in operations:
                 self.perform(*operation)
             self.finish()
-            self.erase()
+            self.delete_everything()
         except Stuck as stuck:
             self.ledger.report("stuck", str(stuck))
         finally:
@@ -216,7 +216,7 @@ class Trial(Operator):
                 self.ledger.report("doctor", finding["text"])
         self.ledger.write("finished")
 
-    def erase(self):
+    def delete_everything(self):
         """Deletes everything as a user would. Then no key, slot, capacity or row may be in use."""
         for limit in self.queue.limits():
             subject = {key: limit[key] for key in ("name", "group", "tag", "arg")}

@@ -252,7 +252,7 @@ class Workload:
         return dict(specs=specs, flow=flow, commits=commits)
 
     def flow(self):
-        token, kind, members = f"f{next(self.serial)}", self.one_of("batch", "chain", "graph"), []
+        token, kind, members = (f"f{next(self.serial)}", self.one_of("batch", "chain", "graph"), [])
         for _ in range(self.random.randint(1, 4)):
             earlier = [member["token"] for member in members]
             some = self.random.sample(earlier, len(earlier) // 2)
@@ -357,8 +357,8 @@ class Workload:
             ("rerun", "reruns", 3, pick()),
             ("edit", "edits", 2, pick(state=editable, fresh=(False, True))),
             ("run_now", "retry", 1, filtered()),
-            ("forget", "delete", 2, pick()),
-            ("forget_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),
+            ("delete", "delete", 2, pick()),
+            ("delete_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),
             ("move", "move", 4, self.move),
             ("clear", "clear", 0.5, choose(queue=QUEUES)),
             ("schedule", "schedules", 1, self.schedule),

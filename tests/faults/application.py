@@ -21,7 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from jobqueue import Job, Queue, StoreError, Worker
+from jobqueue import ActionIncomplete, Job, Queue, StoreError, Worker
 
 # The jobs of "capped" have no group. Flows have members in "groups" and "other".
 QUEUES = ["groups", "capped", "other"]
@@ -31,6 +31,14 @@ RATE, RATE_SECONDS = 6, 2
 WORKERS, PROCESSES, LEASE_SECONDS = 5, 2, 1
 SECONDS_PER_FAULT = 0.06
 TIMEOUT_SECONDS = 120
+
+
+def cancel_unless_ended(queue: Queue, job_or_flow: str) -> None:
+    try:
+        queue.cancel(job_or_flow)
+    except ActionIncomplete as incomplete:
+        if incomplete.reasons[job_or_flow] not in ("not_found", "wrong_state"):
+            raise
 
 
 class Application:
@@ -116,7 +124,7 @@ class Application:
             return "work", payload | {"limit": shop}, {"queue": "groups", "group": shop}
 
         def callback(kind: str) -> tuple[str, dict[str, Any], dict[str, Any]]:
-            return "work", {"kind": kind, "flow": number}, {"queue": random.choice(QUEUES[::2])}
+            return ("work", {"kind": kind, "flow": number}, {"queue": random.choice(QUEUES[::2])})
 
         has_failure = random.random() < 0.4
         members = [member(has_failure and i == 1) for i in range(4)]
@@ -127,7 +135,7 @@ class Application:
 
     def cancel(self, queue: Queue, job_or_flow: str) -> None:
         self.log("cancel", id=job_or_flow)
-        queue.cancel(job_or_flow)
+        cancel_unless_ended(queue, job_or_flow)
 
     def retry_dead_members(self, queue: Queue) -> int:
         dead = queue.jobs(state="dead", name="work", reason="failed_by_handler")
@@ -135,7 +143,7 @@ class Application:
             (self.directory / f"retried-{job.id}").touch()
             try:
                 queue.retry(job.id)
-            except ValueError as error:
+            except ActionIncomplete as error:
                 assert "is cancelled, which is final" in str(error)
                 queue.delete(job.id)
         return len(dead)

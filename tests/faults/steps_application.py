@@ -20,10 +20,20 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
-from application import LEASE_SECONDS, Application, Fleet, fork, join, processes_of, send
+from application import (
+    LEASE_SECONDS,
+    Application,
+    Fleet,
+    cancel_unless_ended,
+    fork,
+    join,
+    processes_of,
+    send,
+)
 from cluster import SERVER, run
 
 from jobqueue import (
+    ActionIncomplete,
     ChildFailed,
     DuplicateJob,
     Job,
@@ -245,7 +255,7 @@ class StepsApplication(Application):
 
         def cancel() -> None:
             self.log("cancel", id=job_id)
-            until_answered(lambda: queue.cancel(job_id))
+            until_answered(lambda: cancel_unless_ended(queue, job_id))
 
         actions = [sender("approval", value) for value in range(SIGNALS)]
         times = sorted(random.uniform(0, 1.5) for _ in actions)
@@ -306,7 +316,7 @@ class StepsApplication(Application):
                 break
         for job in queue.jobs(state="dead", reason="any", limit=1000):
             self.log("dead", id=job.id, reason=job.reason, error=job.last_error)
-            with suppress(NotFound):  # in the soak test, its retention can expire at this moment
+            with suppress(ActionIncomplete):  # in the soak test, its retention can expire just now
                 queue.delete(job.id)
 
 
@@ -342,7 +352,12 @@ class StepsFleet(Fleet):
 
 
 def main(application_class: type[StepsApplication]) -> None:
-    dsn, directory, faults, servers = sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), sys.argv[5:]
+    dsn, directory, faults, servers = (
+        sys.argv[1],
+        Path(sys.argv[2]),
+        int(sys.argv[3]),
+        sys.argv[5:],
+    )
     random.seed(int(sys.argv[4]))
     application = application_class(dsn, directory)
     join(fork(application.configure))

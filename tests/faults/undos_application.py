@@ -17,12 +17,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from application import LEASE_SECONDS
+from application import LEASE_SECONDS, cancel_unless_ended
 from steps_application import QUEUES, STUCK_SECONDS, StepsApplication, main, until_answered
 
 from jobqueue import (
     ActionIncomplete,
-    DuplicateJob,
     Job,
     JobInfo,
     NotFound,
@@ -41,7 +40,7 @@ EFFECTS = ["reserve", "charge", "ship", *(f"{p} {step}" for p in PARTS for step 
 FAULT_PROBABILITY, BUG_PROBABILITY = 0.06, 0.04
 MAX_OPEN_ORDERS = 12
 TAGS = [f"customer:{number}" for number in range(8)]
-REFUSALS = (ActionIncomplete, DuplicateJob, NotFound, ValueError)
+REFUSALS = (ActionIncomplete, NotFound)
 REPAIR_ROUNDS = 5
 Payload = dict[str, Any]
 
@@ -160,7 +159,7 @@ class UndosApplication(StepsApplication):
             "retry from step": lambda: queue.retry(job.id, step=step),
             "retry flow": lambda: queue.retry(job.flow_id or job.id, fresh=fresh),
             "retry by filter": lambda: queue.retry(tag=tag, fresh=fresh),
-            "delete dead": lambda: queue.delete(job.id),
+            "delete dead": lambda: queue.delete(job.id, state="dead"),
         }
         name, action = random.choice(list((of_dead if state == "dead" else of_unfinished).items()))
         self.log("acting", id=job.id, action=name, tag=tag)
@@ -227,8 +226,7 @@ class UndosApplication(StepsApplication):
                 with suppress(*REFUSALS):
                     if random.random() < 0.5 and queue.retry(id):
                         continue
-                with suppress(NotFound):
-                    queue.cancel(id)
+                cancel_unless_ended(queue, id)
 
 
 def pending_undos(queue: Queue, id: str, steps: list[StepInfo]) -> list[str]:

@@ -126,7 +126,7 @@ def test_interrupted_copy_starts_again_once_a_pushed_job_is_moved_to_the_source(
     jobqueue = os.environ["JOBQUEUE_BIN"]
     job = subprocess.check_output([jobqueue, "show", job_id, "--raw", "--json", f"--dsn={store}"])
     subprocess.run([jobqueue, "push", "--raw", f"--dsn={file}"], input=job, check=True)
-    subprocess.run([jobqueue, "forget", job_id, "--state=waiting", f"--dsn={store}"], check=True)
+    subprocess.run([jobqueue, "delete", job_id, "--state=waiting", f"--dsn={store}"], check=True)
     copy(file, store)
     assert drain(store) == Counter([*range(JOBS), "late"])
 

@@ -57,7 +57,7 @@ def python(dsn: str, method: str, **arguments: Any) -> Any:
 
 
 def php(dsn: str, method: str, **arguments: Any) -> Any:
-    program, extension = os.environ["TEST_PHP_EXECUTABLE"], os.environ["JOBQUEUE_EXTENSION"]
+    program, extension = (os.environ["TEST_PHP_EXECUTABLE"], os.environ["JOBQUEUE_EXTENSION"])
     command = [program, f"-dextension={extension}", Path(__file__).with_name("call.php")]
     return json.loads(subprocess.check_output([*command, dsn, method, json.dumps(arguments)]))
 
@@ -102,11 +102,11 @@ def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: 
     ("method", "arguments", "command", "error"),
     [
         ("retry", {}, "retry", "ValueError"),
-        ("delete", {}, "forget", "ValueError"),
-        ("delete", {"ids": "a", "name": "mail"}, "forget a --name=mail", "ValueError"),
-        ("delete", {"ids": "missing"}, "forget missing", "NotFound"),
-        ("retry", {"ids": "a"}, "retry a", "DuplicateJob"),
-        ("delete", {"reason": "typo"}, "forget --reason=typo", "ValueError"),
+        ("delete", {}, "delete", "ValueError"),
+        ("delete", {"ids": "a", "name": "mail"}, "delete a --name=mail", "ValueError"),
+        ("delete", {"ids": "missing"}, "delete missing", "ActionIncomplete"),
+        ("retry", {"ids": "a"}, "retry a", "ActionIncomplete"),
+        ("delete", {"reason": "typo"}, "delete --reason=typo", "ValueError"),
         ("jobs", {"state": "dead", "after": "a"}, "failed --after=a", "ValueError"),
     ],
 )
@@ -124,10 +124,10 @@ def test_errors(
 @pytest.mark.parametrize("call", [python, php])
 def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
     assert call(dsn, "delete", ids="a\0b")["error"] == "ValueError"
-    assert call(dsn, "retry", all=True)["error"] == "DuplicateJob"
+    assert call(dsn, "retry", all=True)["error"] == "ActionIncomplete"
     assert [job.id for job in queue.jobs(state="dead")] == ["a"]
     assert cli(dsn, "retry", "--all").returncode == 1
-    assert cli(dsn, "forget", "--all", "--dry-run").stdout == "1 would be forgotten\n"
+    assert cli(dsn, "delete", "--all", "--dry-run").stdout.endswith("1 would be deleted\n")
     assert call(dsn, "delete", all=True) == 1
 
 

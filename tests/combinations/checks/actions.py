@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Cancelling, retrying and deleting do what they report."""
-from history import WAITING, find_specs, is_erasure, was_revived
-from workload import SHORT_LIVED, has_undos, matches
+from history import WAITING, was_revived
+from workload import SHORT_LIVED
 
 
 def summarize(action):
@@ -86,57 +86,16 @@ def check_action_is_complete(history):
             yield has_changed(action, job) or is_undone, f"{summarize(action)} missed {job}"
 
 
-def is_in_saga(history, spec):
-    """Whether the job is connected by calls to one that has undos (rule F10)."""
-    return any(map(has_undos, find_specs(history.lineage(spec["token"])[-1])))
-
-
 def may_be_refused(history, action, job):
     """Whether a rule lets the action skip the job (rules B6, F4, S12, S16, V6)."""
     spec = history.specs[job["token"]]
     if action["verb"] == "cancel":
         return job["state"] == "dead" and "unique" in spec["options"]
     if action["verb"] == "delete":
-        is_kept = job["pending_undos"] or is_erasure(action) and is_in_saga(history, spec)
-        return job["state"] == "reserved" or is_kept
+        return job["state"] == "reserved" or job["pending_undos"]
     has_key = "unique" in spec["options"] or spec.get("repeats")
     is_cancelled = action["flows"].get(spec.get("flow")) == "cancelled"
     return has_key or is_cancelled or "parent" in spec or "steps" in spec
-
-
-def names_future_member(history, action):
-    """Whether the error names a flow with a matching member that was not enqueued (rule F7)."""
-    if action["verb"] == "retry" or not action["named_flow"]:
-        return False
-    enqueued = {job["token"] for job in action["jobs"]}
-    return any(
-        spec.get("flow") == action["named_flow"]
-        and token not in enqueued
-        and matches(spec, action["filter"])
-        for token, spec in history.specs.items()
-    )
-
-
-def names_what_an_erasure_left(history, action):
-    """Whether the error names a flow, schedule, parent or child job that may stay (rule F10)."""
-    if not is_erasure(action):
-        return False
-    selected = [
-        spec for spec in history.specs.values() if history.may_match(spec, action["filter"])
-    ]
-    erasures = filter(is_erasure, history.actions("delete", before=action["at"]))
-    erased = [
-        s for e in erasures for s in history.specs.values() if history.may_match(s, e["filter"])
-    ]
-    causes = {
-        "will not run": history.may_have_erased_member(action["named_flow"] or ""),
-        "followed a deleted job": history.may_have_erased_member(action["named_flow"] or ""),
-        "the schedule": any(spec.get("repeats") for spec in selected),
-        "its steps have": any("parent" in spec for spec in selected),
-        "undo": any(is_in_saga(history, spec) for spec in selected),
-        "running jobs": any("steps" in spec or "flow" in spec for spec in erased),
-    }
-    return any(is_possible and text in action["error"] for text, is_possible in causes.items())
 
 
 def check_failure_has_reason(history):
@@ -144,12 +103,7 @@ def check_failure_has_reason(history):
     for action in history.events["action"]:
         if action["error"] and action["state"] != "flow" and not history.is_live:
             remaining = [job for job in targets(action) if not has_changed(action, job)]
-            has_reason = (
-                remaining
-                or names_future_member(history, action)
-                or names_what_an_erasure_left(history, action)
-            )
-            yield has_reason, f"{summarize(action)} left no job"
+            yield remaining, f"{summarize(action)} left no job"
             for job in remaining:
                 yield may_be_refused(history, action, job), f"{summarize(action)} left {job}"
 
@@ -229,14 +183,12 @@ def check_stays_removed(history):
             yield holds, f"{token} after {summarize(action)}"
 
 
-def check_erasure_leaves_no_derived_job(history):
-    """No child job of an erased job remains, unless the erasure fails (rule F10)."""
-    for erasure in history.events["erased"]:
-        for token in erasure["remaining"]:
-            lineage = history.lineage(token)
-            if "queue" in erasure["filter"]:
-                lineage = [spec for spec in lineage if not history.moves_of(spec["token"])]
-            yield not any(matches(spec, erasure["filter"]) for spec in lineage), token
+def check_deletion_spares_others(history):
+    """A deletion by filter leaves the jobs that the filter does not list (rule F7)."""
+    for deletion in history.events["unselected"]:
+        for token, remains in deletion["jobs"]:
+            if not history.is_live and is_independent(history.specs[token]):
+                yield remains, f"{token} by {deletion['filter']}"
 
 
 def check_cancelling_makes_room(history):

@@ -45,11 +45,11 @@ def check_duplicates(history):
 def may_have_reused_id(history, push):
     """An idempotent push is stored again if the earlier job has been deleted."""
     earlier = history.specs[push["earlier"]]
-    erasures = [a for a in history.actions("delete", before=push["at"]) if a["state"] == "any"]
+    deletions = [a for a in history.actions("delete", before=push["at"]) if a["state"] == "any"]
     return earlier["options"].get("idempotent") and (
         earlier["name"] == SHORT_LIVED
         or history.may_have(["delete"], earlier["token"], before=push["at"])
-        or any(history.may_match(earlier, action["filter"]) for action in erasures)
+        or any(history.may_match(earlier, action["filter"]) for action in deletions)
     )
 
 

@@ -60,9 +60,6 @@ def check_flow_end(history):
     """The counters agree with the ledger, and the right callbacks have run (rules V4, V5)."""
     for entry in history.events["flow"]:
         flow, info = entry["token"], entry["info"]
-        if history.may_have_erased_member(flow):  # rule F10
-            yield not info or info["pending"] == 0, f"{flow} is {info}"
-            continue
         if not info:
             yield False, f"{flow} is gone"
             continue
