@@ -102,14 +102,14 @@ def test_a_batch_finishes_without_its_deleted_jobs_and_their_chains(app):
     assert app.notes() == ["bob", "then", "finally"]
 
 
-@pytest.mark.parametrize("selection", ["--tag=ada", "--queue=idle"])
-def test_a_chain_continues_after_a_batch_whose_last_job_is_deleted(app, selection):
+@pytest.mark.parametrize("command", ["delete --state=any --queue=idle", "clear idle"])
+def test_a_chain_continues_after_a_batch_whose_last_job_is_deleted(app, command):
     app.php(
         """$batch = Bus::batch([new Export('ada')])->onQueue('idle');
         Bus::chain([$batch, (new Export('bob'))->onQueue('idle')])->onQueue('idle')->dispatch();"""
     )
     app.artisan("queue:work", "--once", "--queue=idle")
-    delete(app, selection)
+    app.artisan("jobqueue", *command.split(), "--force")
     app.work("--queue=idle")
     assert app.notes() == ["bob"]
 
@@ -119,6 +119,17 @@ def test_the_next_job_of_a_chain_is_not_deleted_with_the_previous_one(app):
     app.work()
     delete(app)
     assert app.php("echo Queue::size('idle');") == "1"
+
+
+def test_a_child_job_has_its_parents_tags_except_that_of_the_batch(app):
+    """Rule F9."""
+    app.php(
+        r"""$call = fn ($job) => $job->call('child', job('child')->onQueue('idle'));
+        dispatch_batch([durable('a', $call, entry: new Fixtures\Entry(['id' => 5]))]);"""
+    )
+    app.work()
+    tags = app.php("echo implode(' ', Queue::native()->jobs('idle')[0]->options['tags']);")
+    assert tags == r"Fixtures\Entry:5"
 
 
 @pytest.mark.parametrize("is_retried", [False, True])

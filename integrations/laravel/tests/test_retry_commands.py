@@ -99,7 +99,7 @@ def test_a_job_with_a_queued_duplicate_is_skipped_and_keeps_its_record(app):
     app.php(f"dispatch(job('old', {FLAKY}, 'One'));")
     app.work()
     app.php("dispatch(job('new', class: 'One'));")
-    assert "same unique key" in app.start("queue:retry", f"--queue={app.queue}").output(1)
+    assert "has its unique key" in app.start("queue:retry", f"--queue={app.queue}").output(1)
     assert succeed(app) == ["new 1"]
     app.artisan("queue:retry", f"--queue={app.queue}")
     assert succeed(app) == ["old 1"]
