@@ -179,8 +179,17 @@ class Trial(Operator):
     def is_empty(self):
         return not any(self.queue.stats(queue, 0).backlog for queue in QUEUES)
 
+    def batches_awaiting_cancelled_members(self):
+        """Returns the ids of the batches that only an operator can finish (rule V5)."""
+        cancelled = [job.flow_id for job in self.jobs("dead") if job.reason == "cancelled"]
+        batches = [flow for flow in self.all_flows() if flow.kind == "batch"]
+        return [flow.id for flow in batches if 0 < flow.pending <= cancelled.count(flow.id)]
+
     def is_drained(self):
-        if not self.is_empty() or not all(flow.finished_at for flow in self.all_flows()):
+        if not self.is_empty():
+            return False
+        unfinished = {flow.id for flow in self.all_flows() if not flow.finished_at}
+        if unfinished.difference(self.batches_awaiting_cancelled_members()):
             return False
         hooks = {hook["id"] for hook in self.ledger.read("hook")}
         return all(job.id in hooks for job in self.jobs("dead")) and self.is_empty()
@@ -201,6 +210,9 @@ class Trial(Operator):
             self.perform("resume", {"pick": 0})
         self.drain()  # with the limits in force, so that a leaked slot shows
         self.perform("retry_all", {"filter": {}, "reason": "any"})
+        self.drain()
+        for id in self.batches_awaiting_cancelled_members():  # their retries were skipped
+            self.queue.cancel(id)
         self.drain()
         # A message between queues is not visible. Without workers, none can be on its way.
         self.stop_workers()

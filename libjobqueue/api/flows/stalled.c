@@ -135,6 +135,7 @@ bool jobq__flow_is_stalled(jobq__stall_check *check, const jobq__flow_summary *s
         *waits_for_out = unserved_due_queue;
         return true;
     }
-    /* Case 3. Until a flow is sealed, its creator can still advance it by adding jobs. */
-    return !has_pending_work && summary->is_sealed;
+    /* Case 3. Until a flow is sealed, its creator can still advance it by adding jobs. A
+     * cancelled member waits for an operator. */
+    return !has_pending_work && summary->is_sealed && jobq__flow_pending_cancelled(summary) <= 0;
 }

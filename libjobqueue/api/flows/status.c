@@ -44,7 +44,7 @@ static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, j
                                .state = (jobq_flow_state)summary->state,
                                .total = summary->created + summary->added,
                                .done = summary->done,
-                               .failed = summary->failed,
+                               .failed = summary->failed - jobq__flow_pending_cancelled(summary),
                                .dead = summary->dead - summary->cancelled,
                                .created_at_ms = summary->created_at_ms,
                                .finished_at_ms = summary->finished_at_ms};

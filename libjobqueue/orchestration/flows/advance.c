@@ -84,9 +84,10 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
      * them (!is_sealed), a task may have yet to push the successors of a done one (notifying), or
      * dead ones may be about to run again (dead_to_retry). */
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
-                             summary->notifying <= 0 && summary->dead_to_retry <= 0;
+                             summary->notifying <= 0 && summary->dead_to_retry <= 0 &&
+                             jobq__flow_pending_cancelled(summary) <= 0;
     const int64_t member_count = summary->created + summary->added;
-    const bool is_complete = summary->done + summary->skipped >= member_count;
+    const bool is_complete = summary->done >= member_count;
 
     if (!jobq__flow_is_stopped(summary)) {
         if (is_finished)

@@ -88,25 +88,47 @@ static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow
 
 /* ---- members that fail ----------------------------------------------------------------------- */
 
-/* Counts a dead or deleted member as failed, and triggers the `catch` callback. The member's
- * dependents need no change. They keep waiting for it, so a retry of the member resumes the
- * flow. */
+/* Callbacks run as jobs too, and have the highest indexes. */
+static bool is_callback(const jobq__flow_event *event)
+{
+    return event->index >= JOBQ__FIRST_CALLBACK_INDEX;
+}
+
+/* In a DEAD event, `count` is the reason. */
+static bool is_cancellation(const jobq__flow_event *event)
+{
+    return event->type == JOBQ_JOB_EVENT_DEAD && event->count == JOBQ_REASON_CANCELLED;
+}
+
+/* Triggers the `catch` callback. Removing one member never cancels the others. */
+static void report_failure(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                           const jobq__flow_event *event)
+{
+    const bool was_removed = event->type != JOBQ_JOB_EVENT_DEAD || is_cancellation(event);
+
+    if (!flow->summary.has_failure)
+        flow->summary.failure = jobq__failure_capture(updater->txn, event);
+    flow->summary.has_failure = true;
+    jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_CATCH);
+    if (flow->summary.cancels_on_failure && !was_removed)
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Counts a dead or deleted member as failed. The member's dependents need no change. They keep
+ * waiting for it, so a retry of the member resumes the flow. */
 static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
+    const bool stays_pending =
+        is_cancellation(event) && jobq__flow_awaits_cancelled(&flow->summary);
+
     flow->summary.failed++;
     jobq__member_result_put(updater->txn, result_key(updater->txn, event),
                             jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     if (flow->summary.parent.p)
         jobq__child_failure_store(updater->txn, &flow->summary, event);
-    if (jobq__flow_is_stopped(&flow->summary))
-        return;
-    if (!flow->summary.has_failure)
-        flow->summary.failure = jobq__failure_capture(updater->txn, event);
-    flow->summary.has_failure = true;
-    jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_CATCH);
-    if (flow->summary.cancels_on_failure)
-        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
+    if (!stays_pending && !jobq__flow_is_stopped(&flow->summary))
+        report_failure(updater, flow, event);
 }
 
 /* If Pack is retried on its own, Order may no longer wait for it. This sets a timer that checks the
@@ -138,11 +160,10 @@ static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow
  * purpose, and not merely because its parent stopped waiting. */
 static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
-    const int64_t reason = event->count; /* what that field holds in a DEAD event */
-    const bool is_cancelled = reason == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
+    const bool is_cancelled = is_cancellation(event) && !flow->summary.is_withdrawn;
 
     flow->summary.dead++;
-    flow->summary.cancelled += is_cancelled;
+    flow->summary.cancelled += is_cancelled && !is_callback(event);
     jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
                   jobq__slice_text(is_cancelled ? "c" : ""));
 }
@@ -156,7 +177,7 @@ static void remove_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq_
 
     flow->summary.dead--;
     if (was_cancelled)
-        flow->summary.cancelled--;
+        flow->summary.cancelled -= !is_callback(event);
     else if (flow->summary.dead_to_retry > 0)
         flow->summary.dead_to_retry--;
     jobq__txn_delete(txn, key);
@@ -189,15 +210,14 @@ void jobq__flow_prefetch_job_event(jobq__txn *txn, const jobq__flow_event *event
 void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                 const jobq__flow_event *event)
 {
-    /* Callbacks run as jobs too, and have the highest indexes. */
-    const bool is_callback = event->index >= JOBQ__FIRST_CALLBACK_INDEX;
+    const int64_t pending_cancelled = jobq__flow_pending_cancelled(&flow->summary);
 
     if (event->type == JOBQ_JOB_EVENT_DEAD)
         add_dead_job(updater->txn, flow, event);
     else if (removes_dead_job(event))
         remove_dead_job(updater->txn, flow, event);
 
-    if (is_callback) {
+    if (is_callback(event)) {
         /* A dead callback may be retried, so it stays open until it is done or deleted. */
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
@@ -211,5 +231,7 @@ void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *
         fail_member(updater, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
         revert_member_failure(updater, flow, event);
+    } else if (jobq__flow_pending_cancelled(&flow->summary) < pending_cancelled) {
+        report_failure(updater, flow, event); /* a cancelled member was deleted */
     }
 }

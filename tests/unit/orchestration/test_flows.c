@@ -402,6 +402,57 @@ static void test_cleared_members_fail(void **state)
     assert_status("failed 0 0 3 0");
 }
 
+static void apply_to_name(jobq_action_kind kind, const char *name, const char *reason)
+{
+    const jobq_filter filter = {.size = sizeof(filter),
+                                .name = name,
+                                .reason = reason,
+                                .state = reason ? "dead" : "waiting"};
+    jobq_action action = {.kind = kind};
+
+    assert_ok(jobq_queue_apply(queue, &filter, &action));
+    assert_int_equal(action.affected, 1);
+}
+
+static void begin_batch_with_cancelled_member(const char *other)
+{
+    begin_with(JOBQ_FLOW_BATCH, "cancel");
+    add("removed", 1);
+    add(other, 2);
+    commit();
+    apply_to_name(JOBQ_ACTION_CANCEL, "removed", NULL);
+}
+
+/* Rule V5. */
+static void test_cancelled_member_of_batch_is_pending_until_retried(void **state)
+{
+    (void)state;
+    begin_batch_with_cancelled_member("x");
+    assert_runs("x x");
+    assert_status("running 1 2 0 0");
+    apply_to_name(JOBQ_ACTION_RETRY, "removed", "cancelled");
+    assert_runs("removed then finally");
+}
+
+/* Rule V5. */
+static void test_deleting_a_member_does_not_cancel_the_others(void **state)
+{
+    (void)state;
+    begin_batch_with_cancelled_member("x");
+    apply_to_name(JOBQ_ACTION_DELETE, "removed", "cancelled");
+    assert_runs("x x catch finally");
+    assert_status("failed 0 2 1 0");
+}
+
+/* Rule V5. */
+static void test_failure_after_a_cancelled_member_cancels_the_batch(void **state)
+{
+    (void)state;
+    begin_batch_with_cancelled_member("bad");
+    assert_runs("bad catch finally");
+    assert_status("cancelled 0 0 2 1");
+}
+
 /* Rule V6. */
 static void test_cancellation_is_final(void **state)
 {
@@ -1185,6 +1236,9 @@ int main(void)
         TEST(test_empty_batch_succeeds),
         TEST(test_retry_resumes_a_failed_flow),
         TEST(test_cleared_members_fail),
+        TEST(test_cancelled_member_of_batch_is_pending_until_retried),
+        TEST(test_deleting_a_member_does_not_cancel_the_others),
+        TEST(test_failure_after_a_cancelled_member_cancels_the_batch),
         TEST(test_cancellation_is_final),
         TEST(test_no_retry_runs_a_member_of_a_cancelled_flow),
         TEST(test_member_waits_while_its_flow_cannot_be_read),

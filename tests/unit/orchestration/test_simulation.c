@@ -824,12 +824,20 @@ static void step(void)
         run_worker(&sim.workers[random_below(WORKERS)]);
 }
 
+static void delete_dead_jobs(void)
+{
+    assert_ok(
+        jobq_queue_apply(sim.queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
+}
+
 static void finish_all_jobs(void)
 {
     sim.has_failures = false;
     set_paused_tags(0);
     for (int steps = 0, idle_steps = 0; idle_steps < 200; steps++) {
         check(steps < 100 * STEPS);
+        if (steps % STEPS == STEPS - 1)
+            delete_dead_jobs(); /* a batch waits for its cancelled members (rule V5) */
         step();
         idle_steps = count_unfinished() > 0 || has_open_flow() ? 0 : idle_steps + 1;
     }
@@ -863,8 +871,7 @@ static void check_queue_is_empty(jobq_slice queue)
 
 static void check_nothing_is_left(void)
 {
-    assert_ok(
-        jobq_queue_apply(sim.queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
+    delete_dead_jobs();
     for (int i = 0; i < 40 + sim.stepped_back_ms / 200; i++) {
         pass_time(200);
         run_round(queue_name, MAX_HELD);

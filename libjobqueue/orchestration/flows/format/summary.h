@@ -81,7 +81,7 @@ typedef struct {
     int64_t result_bytes;  /* the size of those results and errors so far */
     int64_t generation;    /* how often the parent has reopened the flow */
     int64_t dead_to_retry; /* after a reopening: dead members that have yet to be retried */
-    /* How many of the dead jobs were cancelled on purpose, and not by a withdrawal. A reopening
+    /* How many of the dead members were cancelled on purpose, and not by a withdrawal. A reopening
      * does not retry them. This is counted even if the flow has no parent. */
     int64_t cancelled;
 } jobq__flow_summary;
@@ -125,6 +125,20 @@ static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
 static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summary)
 {
     return summary->started > summary->done + summary->failed + summary->skipped;
+}
+
+/* Whether a cancelled member stays pending until it is retried or deleted. */
+static inline bool jobq__flow_awaits_cancelled(const jobq__flow_summary *summary)
+{
+    return summary->kind == JOBQ_FLOW_BATCH && !summary->parent.p &&
+           !jobq__flow_is_stopped(summary);
+}
+
+/* The number of such members. They are included in `failed`, because they have ended for good as
+ * soon as the flow is stopped. */
+static inline int64_t jobq__flow_pending_cancelled(const jobq__flow_summary *summary)
+{
+    return jobq__flow_awaits_cancelled(summary) ? summary->cancelled : 0;
 }
 
 /* A finished flow is deleted after keep_for_ms, unless one of its jobs may still need it. */
