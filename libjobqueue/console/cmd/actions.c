@@ -79,7 +79,12 @@ static int apply(action_command *command, const char *label, int64_t expected)
     command->progress = jobq__cli_progress(cli, label, expected);
     rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, &command->action);
     jobq__progress_end(&command->progress);
-    return rc < 0 && rc != JOBQ_EINCOMPLETE ? jobq__cli_fail(cli) : 0;
+    if (rc < 0 && rc != JOBQ_EINCOMPLETE)
+        return jobq__cli_fail(cli);
+    /* If the jobs were counted first, the note has preceded the confirmation. */
+    if (command->action.kind == JOBQ_ACTION_DELETE && command->action.affected && expected == 0)
+        jobq__cli_warn_if_standalone(cli);
+    return 0;
 }
 
 /* Without --state, retry and delete select dead jobs, and the other commands waiting ones. */
@@ -102,7 +107,7 @@ static int count_and_confirm(action_command *command)
     int code = 0;
 
     if (needs_confirmation && action->kind == JOBQ_ACTION_DELETE)
-        code = jobq__cli_require_force_or_terminal(cli, "delete --state removes jobs for good");
+        code = jobq__cli_require_force_or_terminal(cli, "delete --state removes jobs");
     if (code || !cli->terminal.tty_err)
         return code;
 
@@ -233,8 +238,6 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
     const jobq_action *action = &command.action;
     int code = jobq__cli_open(cli);
 
-    if (code == 0 && kind == JOBQ_ACTION_DELETE)
-        jobq__cli_warn_if_standalone(cli);
     if (code == 0 && !action->ids && !action->dry_run)
         code = count_and_confirm(&command);
     if (code == 0)
