@@ -125,7 +125,8 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
     if (accepts_source(binding, command) && is_reached(&to_skip)) {
         describe_source_option(binding, out);
         if (command->run == jobq__cmd_delete)
-            out->description = "use this application's store, and also erase its own records";
+            out->description =
+                "use this application's store, and also delete its records of the jobs";
         return true;
     }
 

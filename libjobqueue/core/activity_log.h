@@ -49,7 +49,7 @@ enum {
 
     /* The last failure of one job name. Time and label are as in JOBQ__ACTIVITY_NAME.
      * peak: when it happened. data: the job's id, a NUL byte and the error's class. The error's
-     * message is not copied here, because it must be masked and erased together with the job. */
+     * message is not copied here, because it must be masked and deleted together with the job. */
     JOBQ__ACTIVITY_FAILURE,
 
     JOBQ__ACTIVITY_KINDS

@@ -187,7 +187,7 @@ typedef struct {
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
     /* How long a call without ids may take; 0 = no limit. Two actions can take longer:
-     * - A retry of jobs that have a group reads all selected jobs first, to keep their order.
+     * - A retry of jobs with a group or unique key reads all selected jobs first, for their order.
      * - A move reads all selected jobs of a queue first, for the same reason. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
