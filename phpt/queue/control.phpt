@@ -35,14 +35,14 @@ print_exception(fn () => $queue->pause('mail', NAN));
 print_exception(fn () => $queue->pause('mail', 1e12));
 $queue->restartWorkers();
 
-// cancel() makes a waiting job dead, and returns 0 for an unknown id.
+// cancel() makes a waiting job dead, and skips an unknown id.
 $id = $queue->push('a', ['n' => 1], queue: 'mail', unique: 'key');
 show('unique key', $queue->find($id)->unique);
 show('unique key of another job', $queue->find($queue->push('b', queue: 'mail', delay: 60))->unique);
 show('cancel a waiting job', $queue->cancel($id));
-show('cancel it again', $queue->cancel($id));
-show('cancel an unknown id', $queue->cancel('unknown', hard: true));
-show('cancel an empty id', $queue->cancel(''));
+show('cancel it again', exception_class(fn () => $queue->cancel($id)));
+show('cancel an unknown id', exception_class(fn () => $queue->cancel('unknown', hard: true)));
+show('cancel an empty id', exception_class(fn () => $queue->cancel('')));
 print_exception(fn () => $queue->cancel("\0"));
 show('cancel null', exception_class(fn () => $queue->cancel(null)));
 show('cancel an empty list', exception_class(fn () => $queue->cancel([])));
@@ -79,19 +79,6 @@ foreach ([-1, 'no', 0, null] as $flag) {
 }
 print_exception(fn () => $queue->cancel('x', hard: 1));
 print_exception(fn () => $queue->retry(all: 'no'));
-// delete() by age deletes more than one page of finished jobs whose retention has expired.
-$queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
-$queue->push('retained', 0, queue: 'keep');
-(new Worker($queue, processes: 0, output: 'quiet', keepDone: 2, memory: 0))
-    ->handle('k', fn () => null)
-    ->handle('retained', fn () => null, keepDone: 3600)
-    ->run('keep', stopWhenEmpty: true);
-// The summaries of recent jobs are listed too, but have no payload.
-$retained = fn () => array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null);
-for ($i = 0; $i < 600 && $queue->delete(olderThan: 3600) === 0 && count($retained()) > 1; $i++) {
-    usleep(50_000);
-}
-show('done jobs left', array_column($retained(), 'name'));
 ?>
 --EXPECTF--
 open open open
@@ -107,9 +94,9 @@ ValueError: ttl must be 0 (until resumed) to 315619200 seconds, got 100000000000
 unique key: "key"
 unique key of another job: null
 cancel a waiting job: 1
-cancel it again: 0
-cancel an unknown id: 0
-cancel an empty id: 0
+cancel it again: "JobQueue\\ActionIncomplete"
+cancel an unknown id: "JobQueue\\ActionIncomplete"
+cancel an empty id: "JobQueue\\ActionIncomplete"
 ValueError: JobQueue\Queue::cancel(): Argument #1 ($ids) must not contain any null bytes
 cancel null: "ValueError"
 cancel an empty list: "ValueError"
@@ -133,4 +120,3 @@ TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool
 TypeError: JobQueue\Queue::delete(): Argument #15 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #16 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #14 ($all) must be of type bool, string given
-done jobs left: ["retained"]

@@ -35,30 +35,23 @@ show('state', $info->state);
 show('failures', $info->failures);
 show('payload', $info->payload);
 try {
-    $queue->delete([$ids[2], 'unknown', $ids[0]]);
-} catch (JobQueue\NotFound $e) {
-    echo $e->getMessage(), ' ', var_export($e->ids === ['unknown', $ids[0]], true), "\n";
+    $queue->delete([$ids[2], 'unknown', $ids[0]], state: 'dead');
+} catch (JobQueue\ActionIncomplete $e) {
+    show('skipped', $e->reasons == ['unknown' => 'not_found', $ids[0] => 'wrong_state']);
 }
-show('forgotten job', $queue->find($ids[2]));
+show('deleted job', $queue->find($ids[2]));
 show('retried job', $queue->find($ids[0])?->state->value);
 
 // A job whose unique key is in use is skipped and reported.
-$owner = $queue->push('u', null, queue: 'two', unique: 'key');
-try {
-    $queue->retry($ids[4]);
-} catch (JobQueue\DuplicateJob $e) {
-    show('exception has the owner', $e->id === $owner);
-    show('message names both jobs', $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
-}
+$queue->push('u', null, queue: 'two', unique: 'key');
 try {
     $queue->retry([$ids[4], 'unknown']);
-} catch (JobQueue\NotFound $e) {
-    show('exception lists both ids', $e->ids === [$ids[4], 'unknown']);
-    show('message gives both causes', $e->getMessage()
-        === "no job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
+} catch (JobQueue\ActionIncomplete $e) {
+    show('exception lists both ids', $e->reasons == [$ids[4] => 'duplicate', 'unknown' => 'not_found']);
+    show('message gives both causes', (bool) preg_match('/does not exist.*unique key/', $e->getMessage()));
 }
 echo exception_class(fn () => $queue->retry(all: true)), "\n";
-show('forgotten', $queue->delete(all: true));
+show('deleted', $queue->delete(all: true));
 show('ready', count($queue->jobs('two', State::Ready)));
 // A job cannot be retried after its retention has expired, even before it is purged (rule F4)
 $brief = new Queue($dsn, ['keepDead' => 0.001]);
@@ -68,8 +61,8 @@ wait_until(function () use ($queue, $expired) {
     try {
         $queue->retry($expired, dryRun: true);
         return false;
-    } catch (JobQueue\NotFound $e) {
-        return $e->ids === [$expired] && preg_match('/retention .* has expired|no job has/', $e->getMessage());
+    } catch (JobQueue\ActionIncomplete $e) {
+        return isset($e->reasons[$expired]) && preg_match('/retention .* has expired|does not exist/', $e->getMessage());
     }
 }, 'the end of its retention');
 // A cursor works on this connection and on another one.
@@ -107,15 +100,13 @@ ready: 2
 state: \JobQueue\State::Ready
 failures: 0
 payload: {"i":0}
-no job has the id "unknown" (and 1 other) true
-forgotten job: null
+skipped: true
+deleted job: null
 retried job: "ready"
-exception has the owner: true
-message names both jobs: true
 exception lists both ids: true
 message gives both causes: true
-JobQueue\DuplicateJob
-forgotten: 1
+JobQueue\ActionIncomplete
+deleted: 1
 ready: 2
 p1 p2 p3 | p4 p5 p6 | p7
 p7 p6 | p5 p4 p3 p2 | p5 p4 p3 p2 | p6 p5 p4 p3 p2 p1

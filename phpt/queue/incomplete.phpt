@@ -13,7 +13,19 @@ try {
     echo "$e->affected $e->skipped\n", $e->getMessage(), "\n";
 }
 $running->delete();
+
+foreach (['cancel' => [], 'retry' => [], 'delete' => [], 'move' => ['to' => 'slow']] as $action => $options) {
+    try {
+        $queue->$action('no_such_job', ...$options);
+    } catch (JobQueue\ActionIncomplete $e) {
+        echo $action, ' ', json_encode($e->reasons), "\n";
+    }
+}
 ?>
 --EXPECTF--
 2 1
-2 deleted, 1 skipped: running jobs cannot be deleted; cancel them, or repeat this when they have ended (job "%s")
+2 deleted, 1 skipped: cannot delete job "%s": it is running; cancel it, or repeat this when it has ended
+cancel {"no_such_job":"not_found"}
+retry {"no_such_job":"not_found"}
+delete {"no_such_job":"not_found"}
+move {"no_such_job":"not_found"}

@@ -58,7 +58,7 @@ dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-d
 dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
-JobQueue\NotFound: no job has the id "never"
+JobQueue\ActionIncomplete: 0 deleted, 1 skipped: cannot delete job "never": it does not exist
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
 forgotten: 1

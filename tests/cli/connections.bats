@@ -177,9 +177,9 @@ assert_reports_missing_store() {
     assert_reports_missing_store 1 jobs a
     assert_reports_missing_store 1 show a
     assert_reports_missing_store 1 retry a
-    assert_reports_missing_store 1 forget --all
-    assert_reports_missing_store 1 forget --all
-    assert_reports_missing_store 1 forget --older-than=1
+    assert_reports_missing_store 1 delete --all
+    assert_reports_missing_store 1 delete --all
+    assert_reports_missing_store 1 delete --older-than=1
     assert_reports_missing_store 1 cancel a
     assert_reports_missing_store 2 status a --max=1
     assert_reports_missing_store 0 limit

@@ -154,13 +154,14 @@ assert_restarts() {
     push a --id=a
     push b --id=b --delay=60 --unique=k
     run_jobqueue 1 cancel a nothing b
-    assert_stdout_contains 'a: cancelled' 'b: cancelled'
-    assert_stderr_contains 'no waiting or running job with id "nothing"'
+    assert_stdout '2 cancelled, 1 skipped'
+    assert_stderr_contains 'job "nothing": it does not exist'
     run_jobqueue 0 jobs --state=dead --reason=cancelled --json
     assert_stdout_contains '"id":"a"' '"id":"b"' '"reason":"cancelled"'
     run_jobqueue 1 cancel a --json
-    assert_stdout '{"cancelled":0,"requested":0,"unknown":1}'
-    assert_error 1 'no waiting or running job with id "???"' cancel '???'
+    assert_stdout_contains '{"cancelled":0,"skipped":1,' '"outcome":"wrong_state"'
+    run_jobqueue 1 cancel '???'
+    assert_stderr_contains 'job "???": it does not exist'
 }
 
 @test "cancel notifies a running job, which can still complete (rule L3)" {
@@ -169,9 +170,9 @@ assert_restarts() {
     start_jobqueue work --exec=./handler --max-jobs=1
     wait_until test -e started
     run_jobqueue 0 cancel a --json
-    assert_stdout '{"cancelled":0,"requested":1,"unknown":0}'
+    assert_stdout_contains '{"cancelled":1,"skipped":0,' '"outcome":"requested"'
     run_jobqueue 0 cancel a
-    assert_stdout 'a: running, cancellation requested'
+    assert_stdout '1 cancelled (a worker must still stop or undo 1)'
     run_jobqueue 0 show a
     assert_stdout_contains 'cancellation requested (soft)' ' (1 delivery, 0 failures, 0 crashes,'
     assert_job a '"cancel":"soft"'

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# Listing, retrying and deleting dead jobs: the dead, retry, forget and prune commands.
+# Listing, retrying and deleting dead jobs.
 
 load helpers
 
@@ -16,21 +16,21 @@ create_dead_jobs() {
 
 @test "the selection of jobs is validated" {
     assert_usage_error 'not both' retry a --queue=b
-    assert_usage_error 'specify ids, a filter' forget
+    assert_usage_error 'specify ids, a filter' delete
     assert_usage_error 'not both' queue:flush a
-    assert_usage_error 'specify ids, a filter' forget --force
+    assert_usage_error 'specify ids, a filter' delete --force
     assert_usage_error 'not both' queue:prune-failed a
 }
 
-@test "on an empty store, only an unfiltered listing succeeds (rule F4)" {
+@test "on an empty store, only a filtered listing fails (rule F7)" {
     run_jobqueue 0 jobs --state=dead
     assert_stdout ''
     assert_stderr_contains 'no dead jobs'
     run_jobqueue 1 jobs --state=dead --name=x
-    run_jobqueue 1 retry --all
+    run_jobqueue 0 retry --all
     assert_stdout '0 retried'
-    run_jobqueue 1 queue:flush
-    assert_stdout '0 forgotten'
+    run_jobqueue 0 queue:flush
+    assert_stdout '0 deleted'
 }
 
 @test "jobs --state=dead and its alias queue:failed list dead jobs" {
@@ -60,7 +60,7 @@ create_dead_jobs() {
 @test "retry --dry-run changes nothing" {
     create_dead_jobs
     run_jobqueue 0 retry d1 --dry-run
-    assert_stdout '1 would be retried'
+    assert_stdout_contains '1 would be retried'
     assert_job d1 '"state":"dead"'
 }
 
@@ -68,23 +68,24 @@ create_dead_jobs() {
     create_dead_jobs
     push other --unique=key
     run_jobqueue 1 retry d1 u1 nothing
-    assert_stdout '1 retried, 1 skipped, 1 unknown'
+    assert_stdout '1 retried, 2 skipped'
     assert_stderr_contains '"nothing"' '"u1"'
     assert_job d1 '"state":"ready"' '"failures":0' '"attempt":1'
     run_jobqueue 1 retry d1
-    assert_stdout '0 retried, 1 unknown'
+    assert_stdout '0 retried, 1 skipped'
     run_jobqueue 1 retry all --json
     local reason='cannot retry job \"u1\": another job has its unique key; repeat this when that job has ended'
-    assert_stdout '{"retried":2,"skipped":1,"skip_reason":"'"$reason"'","unknown":0,"dry_run":false}'
+    assert_stdout_contains '{"retried":2,"skipped":1,"skip_reason":"'"$reason"'","dry_run":false,' \
+        '{"id":"u1","name":"job-u1","queue":"default","state":"dead","outcome":"duplicate",'
 }
 
-@test "retry names the job that owns the unique key (rule B6)" {
+@test "retry skips a job whose unique key is in use (rule B6)" {
     push a --id=u1 --unique=key --tries=1
     run_worker false
     push a --id=u2 --unique=key --delay=60
     run_jobqueue 1 retry u1
     assert_stdout '0 retried, 1 skipped'
-    assert_stderr_contains 'job "u1" skipped: its unique key is in use by job "u2"'
+    assert_stderr_contains 'cannot retry job "u1": another job has its unique key'
     run_jobqueue 1 retry all
     assert_stdout '0 retried, 1 skipped: cannot retry job "u1": another job has its unique key; repeat this when that job has ended'
 }
@@ -92,29 +93,30 @@ create_dead_jobs() {
 @test "retry handles several pages, shows progress and can be repeated (rule F4)" {
     seq 1200 | sed 's/.*/{"name":"a","id":"&"}/' | push -
     jobqueue cancel --quiet {1..1200}
-    run_jobqueue 1 retry --all
+    run_jobqueue 0 retry --all
+    assert_stdout '0 retried'
     run_jobqueue 0 retry --reason=cancelled --dry-run
-    assert_stdout '1200 would be retried'
+    assert_stdout_contains 'and 1180 more' '1200 would be retried'
     assert_stderr ''
     run_on_terminal 0 'retry --reason=cancelled' </dev/null
     grep -q 'retrying \[#*\.*\] [0-9]* of 1200' stdout.txt
     assert_stdout_contains '1200 retried'
-    run_jobqueue 1 retry --reason=cancelled
+    run_jobqueue 0 retry --reason=cancelled
     assert_stdout '0 retried'
 }
 
-@test "forget counts a repeated id once (rule F4)" {
+@test "delete counts a repeated id once (rule F4)" {
     create_dead_jobs
-    run_jobqueue 1 forget nothing nothing
-    assert_stdout '0 forgotten, 1 unknown'
-    run_jobqueue 0 forget d2 d2 --dry-run
-    assert_stdout '1 would be forgotten'
+    run_jobqueue 1 delete nothing nothing
+    assert_stdout '0 deleted, 1 skipped'
+    run_jobqueue 0 delete d2 d2 --dry-run
+    assert_stdout_contains '1 would be deleted'
 }
 
-@test "forget deletes matching jobs, or all of them" {
+@test "delete removes matching jobs, or all of them" {
     create_dead_jobs
-    run_jobqueue 0 forget --queue=q0
-    assert_stdout '1 forgotten'
+    run_jobqueue 0 delete --queue=q0
+    assert_stdout '1 deleted'
     run_jobqueue 1 show d2
     run_jobqueue 0 queue:forget --all --quiet
     assert_silent
@@ -122,15 +124,15 @@ create_dead_jobs() {
     assert_stdout ''
 }
 
-@test "forget and queue:flush delete matching dead jobs and keep waiting ones (rule F4)" {
+@test "delete and queue:flush delete matching dead jobs and keep waiting ones (rule F4)" {
     create_dead_jobs
     push a --queue=other --id=waiting
-    run_jobqueue 0 forget --queue=q1 --name=job-d1 --dry-run
-    assert_stdout '1 would be forgotten'
-    run_jobqueue 0 forget --older-than=3600 --json
-    assert_stdout '{"forgotten":0,"skipped":0,"unknown":0,"dry_run":false}'
+    run_jobqueue 0 delete --queue=q1 --name=job-d1 --dry-run
+    assert_stdout_contains '1 would be deleted'
+    run_jobqueue 0 delete --older-than=3600 --json
+    assert_stdout '{"deleted":0,"skipped":0,"dry_run":false,"jobs":[]}'
     run_jobqueue 0 queue:flush --queue=q1 --name=job-d1
-    assert_stdout '1 forgotten'
+    assert_stdout '1 deleted'
     run_jobqueue 0 queue:flush --hours=0 --quiet
     assert_silent
     run_jobqueue 0 jobs --state=dead
@@ -138,36 +140,24 @@ create_dead_jobs() {
     assert_job waiting '"state":"ready"'
 }
 
-@test "forget --older-than deletes dead jobs by age and queue" {
+@test "delete --older-than deletes dead jobs by age and queue" {
     push a --tries=1
     run_worker false
-    run_jobqueue 0 forget --older-than=3600
-    assert_stdout '0 forgotten'
-    run_jobqueue 0 forget --older-than=0 --queue=other
-    assert_stdout '0 forgotten'
-    run_jobqueue 0 forget --older-than=0 --dry-run --json
-    assert_stdout '{"forgotten":1,"skipped":0,"unknown":0,"dry_run":true}'
+    run_jobqueue 0 delete --older-than=3600
+    assert_stdout '0 deleted'
+    run_jobqueue 0 delete --older-than=0 --queue=other
+    assert_stdout '0 deleted'
+    run_jobqueue 0 delete --older-than=0 --dry-run --json
+    assert_stdout_contains '{"deleted":1,"skipped":0,"dry_run":true,'
     run_jobqueue 0 queue:prune-failed # keeps 24 hours, as in Laravel
-    assert_stdout '0 forgotten'
+    assert_stdout '0 deleted'
     run_jobqueue 0 queue:prune-failed --hours=0
-    assert_stdout '1 forgotten'
+    assert_stdout '1 deleted'
 }
 
-# is_pruned ID: deletes old jobs and returns whether the job is gone.
-is_pruned() {
-    jobqueue forget --older-than=3600
-    ! jobqueue wait "$1" --timeout=0
-}
-
-@test "forget --older-than deletes a completed job only after its retention has expired" {
-    push a --id=expired
-    run_worker true --keep-done=0.05
-    wait_until is_pruned expired
-    run_jobqueue 0 show expired
-    assert_stdout_contains 'its payload was not kept'
-
+@test "delete --older-than keeps a completed job" {
     push a --id=retained
     run_worker true --keep-done=3600
-    run_jobqueue 0 forget --older-than=0
+    run_jobqueue 0 delete --older-than=0
     assert_job retained '"state":"done"'
 }

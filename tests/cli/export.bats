@@ -91,7 +91,7 @@ create_undecodable_job() {
     run_jobqueue 0 push report --raw --queue=q <repaired.body
 
     # The id can be reused once the dead job is deleted (rule B5).
-    jobqueue forget broken
+    jobqueue delete broken
     run_jobqueue 0 push --raw --id=broken <repaired.json
     assert_stdout broken
 

@@ -18,7 +18,7 @@ load helpers
 @test "cancel by filter asks for confirmation on a terminal and shows progress" {
     push_many 30 '{"name":"a"}'
     run_on_terminal 1 'cancel --name=a' <<<n
-    assert_stdout_contains '30 jobs? [y/N]' 'nothing was cancelled'
+    assert_stdout_contains 'wait for or end with their members' '30 jobs? [y/N]' 'nothing was cancelled'
     run_on_terminal 0 'cancel --name=a' <<<y
     grep -q 'cancelling \[#*\.*\] [0-9]* of 30' stdout.txt
     assert_stdout_contains '30 cancelled'
@@ -26,14 +26,14 @@ load helpers
 
 @test "a script needs --force to delete jobs that are not dead" {
     push a
-    assert_usage_error 'needs --force' forget --state=any --name=a
-    run_jobqueue 0 forget --state=any --name=a --force
-    assert_stdout '1 forgotten'
+    assert_usage_error 'needs --force' delete --state=any --name=a
+    run_jobqueue 0 delete --state=any --name=a --force
+    assert_stdout '1 deleted'
 }
 
-@test "forget by tag says that it selects only dead jobs" {
+@test "delete by tag says that it selects only dead jobs" {
     push a --tags=user:4
-    run_jobqueue 1 forget --tag=user:4
+    run_jobqueue 0 delete --tag=user:4
     assert_stderr_contains '--state=any'
 }
 
@@ -41,7 +41,7 @@ load helpers
     push a --id=a
     assert_usage_error 'only once' cancel --name=b --name=a
     assert_usage_error 'more than 0' cancel --newer-than=0
-    assert_usage_error 'cannot be combined' cancel a --dry-run
+    assert_usage_error 'not both' cancel a --name=b
     assert_job a '"state":"ready"'
 }
 
@@ -101,11 +101,27 @@ load helpers
     jobqueue show a --raw | grep -q swordfish
 }
 
-# Rule F10.
-@test "an erasure that finds nothing succeeds" {
-    push a --tags=user:42
-    run_jobqueue 0 forget --state=any --tag=user:4 --force
-    assert_stdout '0 forgotten'
+@test "every action treats an empty selection, an unknown id and a dry run alike" {
+    push report --id=listed --delay=60
+    # shellcheck disable=SC2086 # the action has several words
+    for action in cancel retry delete 'move --to=other'; do
+        run_jobqueue 0 $action --state=delayed --tag=nobody --force
+        run_jobqueue 1 $action typo
+        assert_stderr_contains 'job "typo": it does not exist'
+        assert_stdout_contains ', 1 skipped'
+        for selection in listed --state=delayed; do
+            run_jobqueue 0 $action $selection --dry-run
+            grep -E '^listed +report +default +delayed' stdout.txt
+        done
+    done
+    assert_job listed '"state":"delayed"' '"queue":"default"'
+}
+
+@test "forget is delete, which says that it changes only the store" {
+    push a --id=a
+    run_jobqueue 0 forget a
+    assert_stdout '1 deleted'
+    assert_stderr_contains 'like queue:clear'
 }
 
 # Rule F8.

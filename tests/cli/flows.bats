@@ -39,8 +39,8 @@ create() {
     create 'chain(["cleared"])'
     run_jobqueue 0 clear default --force
     run_jobqueue 1 retry "$id"
-    assert_stdout '0 retried, 1 flow without dead jobs'
-    assert_stderr_contains "flow \"$id\" has no dead jobs"
+    assert_stdout '0 retried, 1 skipped'
+    assert_stderr_contains "flow \"$id\": it has no failed jobs"
 }
 
 @test "flows lists pages, and cancel takes a flow id" {

@@ -30,12 +30,12 @@ run_with_width() {
 
 @test "show hides internals, unless --raw is given on a terminal" {
     run_jobqueue 0 push - --tries=0 --expires=2035-01-01T00:00:00Z \
-        <<<'{"name":"laravel:Send","payload":{"$arguments":{"to":7},"body":"serialized"},"id":"a","record_starts_from":1,"context":{"$eraser":"x","trace":"1"}}'
+        <<<'{"name":"laravel:Send","payload":{"$arguments":{"to":7},"body":"serialized"},"id":"a","record_starts_from":1,"context":{"$no_rerun":"x","trace":"1"}}'
     run_jobqueue 0 show a
     assert_stdout_contains to=7 'context    trace = 1' 'options    expires = 2035-01-01 00:00:00 UTC'
-    refute_stdout_contains record_starts_from '$eraser' serialized laravel: tries version
+    refute_stdout_contains record_starts_from '$no_rerun' serialized laravel: tries version
     run_on_terminal 0 'show a --raw'
-    assert_stdout_contains record_starts_from '$eraser' serialized
+    assert_stdout_contains record_starts_from '$no_rerun' serialized
 }
 
 @test "a row has the size of a payload that the list does not read" {

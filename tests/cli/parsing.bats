@@ -111,7 +111,7 @@ load helpers
     assert_usage_error 'number of seconds' status mail --max-age=x
     assert_usage_error 'number of hours' queue:prune-failed --hours=2y
     assert_usage_error 'ten years' pause mail --ttl=-1
-    assert_usage_error 'ten years' forget --older-than=4000d
+    assert_usage_error 'ten years' delete --older-than=4000d
     assert_usage_error 'from 0.1' stats --watch --interval=0
     assert_usage_error 'from 0.1' stats --watch --interval=1ms
 }
@@ -128,10 +128,10 @@ load helpers
         assert_stdout_contains 'last 120 minutes'
     done
     jobqueue cancel a
-    run_jobqueue 0 forget --hours=1
-    assert_stdout '0 forgotten'
-    run_jobqueue 0 forget --hours=1ms
-    assert_stdout '1 forgotten'
+    run_jobqueue 0 delete --hours=1
+    assert_stdout '0 deleted'
+    run_jobqueue 0 delete --hours=1ms
+    assert_stdout '1 deleted'
 }
 
 @test "states, reasons, pairs and lists are validated" {

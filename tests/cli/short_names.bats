@@ -9,7 +9,8 @@ load helpers
     push 'laravel:App\Jobs\ReSendInvoice' --id=other
     run_jobqueue 0 jobs --name=SendInvoice
     refute_stdout_contains other
-    run_jobqueue 1 cancel --name=SendInvoice --exact-name
+    run_jobqueue 0 cancel --name=SendInvoice --exact-name
+    assert_stdout '0 cancelled'
     run_jobqueue 0 cancel --name=SendInvoice
     assert_stdout '1 cancelled'
     assert_stderr 'note: SendInvoice is App\Jobs\SendInvoice'

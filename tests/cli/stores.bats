@@ -91,12 +91,12 @@ check_dead_jobs() {
     run_jobqueue 1 jobs --state=dead --queue="$QUEUE" --older-than=3600
     assert_stdout ''
 
-    run_jobqueue 1 retry --queue="$QUEUE" --reason=crashed
+    run_jobqueue 0 retry --queue="$QUEUE" --reason=crashed
     assert_stdout '0 retried'
     run_jobqueue 0 retry --queue="$QUEUE" --name=a --dry-run
-    assert_stdout '1 would be retried'
+    assert_stdout_contains '1 would be retried'
     run_jobqueue 1 retry "a-$QUEUE" "nothing-$QUEUE"
-    assert_stdout '1 retried, 1 unknown'
+    assert_stdout '1 retried, 1 skipped'
     assert_stderr_contains "nothing-$QUEUE"
 
     # The retried job runs, and its export recreates it exactly (rule A5).
@@ -110,14 +110,14 @@ check_dead_jobs() {
 
     push b --queue="$QUEUE" --unique=k --id="owner-$QUEUE" --delay=3600 # rule B6
     run_jobqueue 1 retry "unique-$QUEUE"
-    assert_stderr_contains "in use by job \"owner-$QUEUE\""
+    assert_stderr_contains 'another job has its unique key'
 
-    run_jobqueue 0 forget --queue="$QUEUE" --dry-run
-    assert_stdout '1 would be forgotten'
+    run_jobqueue 0 delete --queue="$QUEUE" --dry-run
+    assert_stdout_contains '1 would be deleted'
     run_jobqueue 0 queue:flush --queue="$QUEUE"
-    assert_stdout '1 forgotten'
-    run_jobqueue 1 forget "unique-$QUEUE"
-    assert_stdout '0 forgotten, 1 unknown'
+    assert_stdout '1 deleted'
+    run_jobqueue 1 delete "unique-$QUEUE"
+    assert_stdout '0 deleted, 1 skipped'
     assert_stats "$QUEUE" '"ready":1,"delayed":2,"blocked":0,"reserved":0,"dead":0'
 }
 
@@ -143,7 +143,7 @@ check_control() {
 
     push_sample_jobs
     run_jobqueue 1 cancel "delayed-$QUEUE" "nothing-$QUEUE"
-    assert_stdout "delayed-$QUEUE: cancelled"
+    assert_stdout '1 cancelled'
     assert_stderr_contains "nothing-$QUEUE"
     run_jobqueue 0 jobs --state=dead --queue="$QUEUE" --reason=cancelled --json
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\"" '"reason":"cancelled"'
@@ -154,20 +154,20 @@ check_control() {
     assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
-    run_jobqueue 0 forget --queue="$QUEUE" --older-than=3600
-    assert_stdout '0 forgotten'
-    run_jobqueue 0 forget --queue="$QUEUE" --older-than=0 --reason=cancelled
-    assert_stdout '1 forgotten'
+    run_jobqueue 0 delete --queue="$QUEUE" --older-than=3600
+    assert_stdout '0 deleted'
+    run_jobqueue 0 delete --queue="$QUEUE" --older-than=0 --reason=cancelled
+    assert_stdout '1 deleted'
 }
 
 # bats test_tags=sqlite
-@test "sqlite: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control sqlite; }
+@test "sqlite: pause, cancel, clear and delete update the store (rules L1, L3, F4)" { check_control sqlite; }
 # bats test_tags=redis
-@test "redis: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control redis; }
+@test "redis: pause, cancel, clear and delete update the store (rules L1, L3, F4)" { check_control redis; }
 # bats test_tags=postgres
-@test "postgresql: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control postgresql; }
+@test "postgresql: pause, cancel, clear and delete update the store (rules L1, L3, F4)" { check_control postgresql; }
 # bats test_tags=mariadb
-@test "mysql: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control mysql; }
+@test "mysql: pause, cancel, clear and delete update the store (rules L1, L3, F4)" { check_control mysql; }
 
 check_worker_list() {
     use_store "$1"
@@ -218,7 +218,7 @@ check_worker_control() {
     jobqueue restart
     wait_for_exit 0
     assert_stdout_contains 'Stopping: restart requested'
-    jobqueue forget "a-$QUEUE"
+    jobqueue delete "a-$QUEUE"
 }
 
 # bats test_tags=sqlite

@@ -200,7 +200,7 @@ static void test_dead_job_with_pending_undos_is_undone_by_cancel(void **state)
     assert_output("`jobqueue cancel j` undoes it");
     assert_null(strstr(output, "running"));
     run(0, "cancel j");
-    assert_output("j: cancellation requested, a worker will undo it");
+    assert_output("1 cancelled (a worker must still stop or undo 1)");
     begin_undo();
     run(0, "show j");
     assert_output("the job is being undone");

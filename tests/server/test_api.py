@@ -181,7 +181,7 @@ def test_job_details_and_actions(api: Api, queue: Queue) -> None:
     api.post("jobs/{id}/retry", dead)
     assert api.get("jobs/{id}", dead)["state"] == "ready"
     assert api.request("POST", "jobs/{id}/retry", dead).error == (409, "conflict")
-    assert api.post("jobs/{id}/cancel", dead) == {"pending": False, "undoing": False}
+    assert api.post("jobs/{id}/cancel", dead)["jobs"][0]["outcome"] == "changed"
     assert api.get("jobs/{id}", dead)["reason"] == "cancelled"
     api.post("jobs/{id}/delete", dead)
     assert api.request("GET", "jobs/{id}", dead).error == (404, "not_found")
@@ -350,8 +350,7 @@ def test_hidden_payloads_are_neither_sent_nor_searched(serve: Serve, queue: Queu
         assert reply.json["payload_hidden"] and "secret" not in reply.text
     assert "secret" not in str(api.pages("jobs"))
     assert api.job_ids(search="secret") == []
-    erasure = api.post("bulk/delete", state="any", search="secret")
-    assert erasure["affected"] == 0 and "were not searched" in erasure["skip_reason"]
+    assert api.post("bulk/delete", state="any", search="secret")["affected"] == 0
 
 
 def test_read_only_mode_refuses_every_action(serve: Serve, queue: Queue) -> None:

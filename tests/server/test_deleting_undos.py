@@ -65,7 +65,7 @@ DELETIONS: dict[str, tuple[str, Callable[..., int]]] = {
     "ids": ("dead", lambda queue, **options: queue.delete(stored(queue), **options)),
     "dead": ("dead", lambda queue, **options: queue.delete(all=True, **options)),
     "waiting": ("delayed", lambda queue, **options: queue.delete(state="waiting", **options)),
-    "erasure": ("ready", lambda queue, **options: queue.delete(state="any", tag="ada", **options)),
+    "tag": ("ready", lambda queue, **options: queue.delete(state="any", tag="ada", **options)),
     "clear": ("ready", lambda queue, **options: queue.clear("default", **options)),
     "prune": ("dead", lambda queue, **options: queue.delete(older_than=0, **options)),
 }
@@ -76,10 +76,11 @@ DELETIONS: dict[str, tuple[str, Callable[..., int]]] = {
 def test_job_with_a_pending_undo_is_skipped(queue: Queue, how: str) -> None:
     state, delete = DELETIONS[how]
     add_jobs(queue, state)
-    if how not in ("ids", "clear"):
-        assert delete(queue, dry_run=True) == 2
+    if how != "clear":
+        with pytest.raises(ActionIncomplete, match="2 would be deleted, 1 would be skipped"):
+            delete(queue, dry_run=True)
         assert delete(queue, dry_run=True, without_undo=True) == 3
-    with pytest.raises(ActionIncomplete, match=f"{REMEDIES}.*saga") as caught:
+    with pytest.raises(ActionIncomplete, match=f"saga.*{REMEDIES}") as caught:
         delete(queue)
     assert (caught.value.affected, caught.value.skipped, stored(queue)) == (2, 1, ["saga"])
     assert (delete(queue, without_undo=True), stored(queue)) == (1, [])
@@ -100,21 +101,21 @@ def test_undone_job_is_deleted(queue: Queue) -> None:
 
 
 @on_all_stores
-@pytest.mark.parametrize("erases", [False, True])
-def test_member_of_a_flow_can_still_be_undone(queue: Queue, erases: bool) -> None:
+@pytest.mark.parametrize("by_tag", [False, True])
+def test_member_of_a_flow_can_still_be_undone(queue: Queue, by_tag: bool) -> None:
     flow = queue.batch([("order", None, {"tags": ["ada"]})] * 2, on_failure="continue")
     saga = start(queue)
     saga.fail("bug", undo=False)
     start(queue, has_undo=False).fail("bug")
     assert queue.reserve() is None
-    selection: dict[str, Any] = {"state": "any", "tag": "ada"} if erases else {"ids": flow}
-    with pytest.raises(ActionIncomplete, match=f"{REMEDIES}.*{saga.id}") as caught:
+    selection: dict[str, Any] = {"state": "any", "tag": "ada"} if by_tag else {"ids": flow}
+    with pytest.raises(ActionIncomplete, match=f"{saga.id}.*{REMEDIES}") as caught:
         queue.delete(**selection)
     assert (caught.value.affected, stored(queue)) == (1, [saga.id])
     assert_can_be_undone(queue, saga.id)
 
 
-@pytest.mark.parametrize("selection", [{"ids": "saga"}, {"name": "order"}, {"tag": "ada"}])
+@pytest.mark.parametrize("selection", [{"ids": "saga"}, {"name": "order"}])
 def test_child_of_a_skipped_job_runs(queue: Queue, selection: dict[str, Any]) -> None:
     queue.push("order", id="saga", tags=["ada"])
     call_child(start(queue))
@@ -123,25 +124,23 @@ def test_child_of_a_skipped_job_runs(queue: Queue, selection: dict[str, Any]) ->
     assert start(queue).name == "parcel"
 
 
-def test_erasure_keeps_the_parent_of_a_job_with_pending_undos(queue: Queue) -> None:
+def test_child_of_a_deleted_job_can_still_be_undone(queue: Queue) -> None:
     queue.push("order", {"customer": "ada"}, id="parent")
     call_child(start(queue, has_undo=False))
     child = start(queue)
     child.release(3600)
-    with pytest.raises(ActionIncomplete, match=rf"{REMEDIES}.*{child.id}.*\(parent\)"):
-        queue.delete(state="any", search="ada")
-    assert len(list(queue.jobs(state=State.DELAYED))) == 2
+    assert queue.delete(state="any", search="ada") == 1
     assert_can_be_undone(queue, child.id)
 
 
 @pytest.mark.parametrize(
     "state, command",
     [
-        ("dead", "forget saga"),
-        ("ready", "forget saga --state=any"),
-        ("dead", "forget saga --dry-run"),
-        ("dead", "forget --all --dry-run"),
-        ("dead", "forget --older-than=0"),
+        ("dead", "delete saga"),
+        ("ready", "delete saga --state=any"),
+        ("dead", "delete saga --dry-run"),
+        ("dead", "delete --all --dry-run"),
+        ("dead", "delete --older-than=0"),
         ("delayed", "clear default --force"),
     ],
 )
@@ -150,7 +149,7 @@ def test_command_fails(queue: Queue, dsn: str, state: str, command: str) -> None
     arguments = [PROGRAM, *command.split(), f"--dsn={dsn}"]
     refusal = subprocess.run(arguments, capture_output=True, text=True, check=False)
     assert refusal.returncode == 1 and "saga" in stored(queue)
-    assert '--without-undo" (job "saga")' in refusal.stdout + refusal.stderr
+    assert 'job "saga": it has pending undos' in refusal.stdout + refusal.stderr
     subprocess.run([*arguments, "--without-undo"], check=True)
     assert ("saga" in stored(queue)) == ("--dry-run" in command)
 

@@ -214,11 +214,11 @@ def test_a_name_stops_failing_a_minute_after_its_job_has_succeeded(dsn, queue, s
     assert [row["queue"] for row in Api(server).get("failing")["names"]] == ["b"]
 
 
-def test_retry_says_that_a_job_in_the_history_is_done(dsn, queue):
+def test_retry_says_that_a_job_which_is_not_stored_may_have_completed(dsn, queue):
     id = queue.push("laravel:Mail", queue="a")
     drain(queue, fail_as_told)
     result = run(dsn, "retry", id)
-    assert result.returncode == 1 and "it is done" in result.stderr
+    assert result.returncode == 1 and "or has completed" in result.stderr
 
 
 def test_failing_name_keeps_its_message_when_the_job_is_moved(dsn, queue):

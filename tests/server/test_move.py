@@ -160,9 +160,8 @@ def test_signal_and_wait_follow_the_job(dsn: str, queue: Queue, move: Command) -
 def test_dead_job_keeps_its_failure_hook(queue: Queue, move: Command) -> None:
     job_id = queue.push("a", "payload")
     reserve(queue).fail("bug")
-    assert "0 moved" in move(status=1)
+    assert "0 moved" in move()
     move("--state=dead")
-    queue.delete(older_than=3600)
     payloads = []
     worker = Worker(queue, processes=0, output="quiet")
     worker.handle("a", print, failed=lambda info, error: payloads.append(info.payload))

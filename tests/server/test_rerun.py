@@ -205,7 +205,7 @@ def test_an_invalid_edit_changes_nothing(queue, cli, assignment, message):
 
 def test_a_dry_run_changes_nothing(queue, cli):
     old = queue.find(dead(queue))
-    assert cli("retry", old.id, "--set=rate=2", "--dry-run") == "1 would be retried"
+    assert cli("retry", old.id, "--set=rate=2", "--dry-run").endswith("\n1 would be retried")
     assert queue.find(old.id) == old
 
 

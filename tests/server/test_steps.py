@@ -166,7 +166,7 @@ def test_a_dead_job_with_pending_undos_can_be_cancelled(server: Server, queue: Q
     assert queue.steps(job_id)[2].key == listed["steps"][2]["key"]
     newest = [f"pack #{n}" for n in range(12, 2, -1)]
     assert listed["undo"] == {"state": "pending", "pending": 12, "steps": newest}
-    assert api.post("jobs/{id}/cancel", job_id) == {"pending": True, "undoing": True}
+    assert api.post("jobs/{id}/cancel", job_id)["jobs"][0]["outcome"] == "requested"
     assert api.get(STEPS, job_id)["undo"]["state"] == "undoing"
 
 

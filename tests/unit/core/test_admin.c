@@ -181,7 +181,7 @@ static void resolves_dead_jobs_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_ok(jobq_queue_apply(queue, &filter, &action));
+    assert_code(jobq_queue_apply(queue, &filter, &action), JOBQ_EINCOMPLETE);
     assert_int_equal(action.affected, JOBS);
     assert_int_equal(action.skipped, 1);
     action = (jobq_action){.kind = JOBQ_ACTION_RETRY, .progress = abort_after_first_page};

@@ -377,7 +377,7 @@ static void failure_hooks_are_hidden(void **state)
     hook = hooks.first->id;
     assert_code(jobq_queue_find(queue, hook.p, hook.n, &info), JOBQ_ENOTFOUND);
     assert_int_equal(jobq_test_cancel(queue, hook.p, /* hard */ true), JOBQ_SKIP_NOT_FOUND);
-    assert_error_contains("no waiting or running job has the id");
+    assert_error_contains("it does not exist");
     assert_int_equal(stat(queue, JOBQ_STAT_CANCELLED), 1);
     jobq__batch_free(&hooks);
 }

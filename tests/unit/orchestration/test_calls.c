@@ -17,6 +17,7 @@
 #include "core/job/job.h"
 #include "core/queue.h"
 #include "driver/store.h"
+#include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "unit/core/limit_options.h"
 #include "util/error.h"
@@ -384,7 +385,7 @@ static void test_paused_parent_outlasts_the_flow(void **state)
     run_children("a");
     assert_true(count_flow_keys() > 0);
     advance(2 * DAY_MS);
-    assert_ok(jobq_test_purge_expired(queue));
+    jobq__coordinator_catch_up(queue->store, jobq__slice_text("default"), DAY_MS);
     assert_int_equal(count_flow_keys(), 0);
     assert_ok(jobq_queue_resume(queue, "default", strlen("default")));
     job = resume(JOBQ_STEP_DONE);

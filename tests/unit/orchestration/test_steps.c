@@ -414,7 +414,7 @@ static void test_retry_from_a_step_discards_the_later_ones(void **state)
     for (int i = 0; i < JOBQ_ATTACHMENT_MAX_WRITES; i++)
         assert_runs("later", "3");
     assert_int_equal(retry_from("send #1", /* dry_run */ false),
-                     JOBQ_ENOTFOUND); /* it is not dead */
+                     JOBQ_EINCOMPLETE); /* it is not dead */
     assert_ok(jobq_job_fail(job));
     assert_int_equal(retry_from("sent", /* dry_run */ false), JOBQ_EINCOMPLETE);
     assert_int_equal(retry_from("send", /* dry_run */ false), JOBQ_EINCOMPLETE);

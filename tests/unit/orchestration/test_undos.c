@@ -295,7 +295,7 @@ static void test_retry_only_continues_a_failed_undo(void **state)
     start("abc", "cB");
     assert_dead("abccCBB", "undo_failed");
     assert_int_equal(try_retry(NULL, /* fresh */ true), 0);
-    assert_int_equal(try_retry("c", /* fresh */ false), JOBQ_EINVAL);
+    assert_int_equal(try_retry("c", /* fresh */ false), 0);
     retry("", NULL, /* fresh */ false);
     assert_dead("BA", "not_retryable");
 }
@@ -307,7 +307,7 @@ static void test_undone_job_begins_again_and_its_undone_steps_have_new_keys(void
     (void)state;
     start("an", "n");
     strcpy(not_undone, keys['n']);
-    assert_int_equal(try_retry("n", /* fresh */ false), JOBQ_EINVAL);
+    assert_int_equal(try_retry("n", /* fresh */ false), 0);
     for (int i = 0; i < 3; i++) {
         strcpy(earlier[i], keys['a']);
         retry("n", NULL, i == 1);
@@ -484,13 +484,29 @@ static void cancel_and_work(void)
     work();
 }
 
+static int reads_before_race;
+
+static void cancel_and_work_after_reads(void)
+{
+    if (reads_before_race-- > 0)
+        after_next_read = cancel_and_work_after_reads;
+    else
+        cancel_and_work();
+}
+
+/* A cancellation reads the job's steps three times. Only after the last is it sure to proceed. */
 static void test_slower_of_two_cancellations_does_not_make_the_job_begin_again(void **state)
 {
     (void)state;
-    start("a!", "");
-    after_next_read = cancel_and_work;
-    cancel_and_work();
-    assert_dead("", "cancelled");
+    for (int reads = 0; reads < 3; reads++) {
+        start("a!", "");
+        reads_before_race = reads;
+        after_next_read = cancel_and_work_after_reads;
+        assert_int_equal(jobq_test_cancel(queue, id, /* hard */ false),
+                         reads == 2 ? JOBQ_JOB_REQUESTED : JOBQ_SKIP_WRONG_STATE);
+        work();
+        assert_dead("", "cancelled");
+    }
 }
 
 static void test_cancellation_by_filter_can_be_repeated_after_an_error(void **state)
