@@ -211,7 +211,7 @@ check_worker_control() {
     wait_until test -e started
 
     run_jobqueue 0 cancel "a-$QUEUE" --hard
-    assert_stdout "a-$QUEUE: running, interruption requested"
+    assert_stdout '1 cancelled (a worker must still stop or undo 1)'
     wait_until jobqueue_prints '"state":"dead"' show "a-$QUEUE" --json
     assert_job "a-$QUEUE" '"reason":"cancelled"'
 

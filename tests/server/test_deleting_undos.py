@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""No way of deleting jobs takes one with pending undos, unless it is told to (rules F7 and F10)."""
+"""No way of deleting jobs takes one with pending undos, unless it is told to (rule F7)."""
 from __future__ import annotations
 
 import subprocess
