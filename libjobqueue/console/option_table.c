@@ -11,6 +11,7 @@
 #include <jobqueue/sys/array.h>
 #include <math.h>
 #include <string.h>
+#include <time.h>
 
 #include "config/conf_table.h"
 #include "console/format/print.h"
@@ -114,6 +115,28 @@ static int set_filter(jobq__cli *cli, const jobq__cli_option *option, const char
     return set_once(cli, option, value);
 }
 
+/* Parses a local time as the commands print it, "2026-11-30 10:00:01 CET", or its beginning up to
+ * the day, minute or second. */
+static bool parse_local_time(jobq__cli *cli, const char *text, int64_t *ms_out)
+{
+    static const char *const formats[] = {"%Y-%m-%d %T", "%Y-%m-%dT%T", "%Y-%m-%d %R",
+                                          "%Y-%m-%dT%R", "%Y-%m-%d"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(formats); i++) {
+        struct tm fields = {.tm_isdst = -1};
+        const char *zone = strptime(text, formats[i], &fields);
+        const int day = fields.tm_mday; /* mktime turns 30 February into a day of March */
+        const int64_t ms = zone ? (int64_t)mktime(&fields) * 1000 : 0;
+
+        if (ms > 0 && fields.tm_mday == day &&
+            (!*zone || strcmp(text, jobq__cli_time(cli, ms)) == 0)) {
+            *ms_out = ms;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Stores a duration in the option's member, or a time in *time_ms. */
 static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *value,
                    int64_t *time_ms)
@@ -122,11 +145,12 @@ static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *v
 
     if (jobq__duration_parse(value, strlen(value), /* unit_s */ 1, &seconds))
         return set_seconds(cli, option, value);
-    if (jobq__time_parse(value, strlen(value), time_ms))
+    if (jobq__time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
         return 0;
     return jobq__cli_usage(cli,
                            "option \"--%s\" must be a number of seconds, " JOBQ__DURATION_FORMAT
-                           ", or " JOBQ__TIME_FORMAT ", got \"%s\"",
+                           ", a local time such as \"2026-11-30 10:00\", or " JOBQ__TIME_FORMAT
+                           ", got \"%s\"",
                            option->name, value);
 }
 
@@ -238,7 +262,7 @@ const jobq__cli_option jobq__cli_options[] = {
      FILTER_COMMANDS, FIELD(filter.search), set_filter},
     {"older-than", "AGE",
      "only jobs that were pushed, or if dead died, at least this long ago (2h) or before this "
-     "time (2026-11-30T10:00:00Z)",
+     "time (2026-11-30T10:00 is local, 2026-11-30T10:00:00Z is UTC)",
      FILTER_COMMANDS, FIELD(filter.older_than_ms), set_older_than},
     {"newer-than", "AGE", "the opposite of --older-than", FILTER_COMMANDS,
      FIELD(filter.newer_than_ms), set_newer_than},

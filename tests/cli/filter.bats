@@ -50,9 +50,20 @@ load helpers
     run_jobqueue 0 jobs --newer-than='2020-01-01 10:00:00+01:00' --older-than=2999-01-01T00:00:00Z
     run_jobqueue 1 jobs --older-than=@0
     run_jobqueue 1 jobs --newer-than=2999-01-01T00:00:00Z
-    assert_usage_error 'UTC offset' cancel --newer-than='2020-01-01 10:00:00'
+    assert_usage_error 'UTC offset' cancel --newer-than=yesterday
     run_jobqueue 0 cancel --newer-than=2020-01-01T00:00:00Z
     assert_job first '"state":"dead"'
+}
+
+@test "an age without an offset is a local time, as jobs prints it" {
+    push a
+    local in_an_hour=$(($(date +%s) + 3600))
+    for format in '%F %R' '%FT%T' '%F %T %Z'; do
+        TZ=EST5 run_jobqueue 0 jobs --older-than="$(TZ=EST5 date -d "@$in_an_hour" "+$format")"
+    done
+    run_jobqueue 0 jobs --newer-than=2020-01-01
+    assert_usage_error 'local time' jobs --newer-than=2020-02-30
+    TZ=EST5 assert_usage_error 'local time' jobs --newer-than='2020-01-01 10:00:00 CET'
 }
 
 @test "a size has a unit" {
