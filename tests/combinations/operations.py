@@ -324,7 +324,7 @@ class Operator:
         return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard=hard))
 
     def do_cancel_all(self, filter, state, hard):
-        call = partial(self.queue.cancel, state=state, hard=hard, **filter)
+        call = partial(self.queue.cancel, state=state, hard=hard and state == "any", **filter)
         return self.act_on_filter("cancel", filter, state, call)
 
     def do_retry(self, pick, fresh):
