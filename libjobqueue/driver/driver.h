@@ -95,7 +95,7 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *params);
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 /* The same, but leaves out a body or result of more than JOBQ_LARGE_BYTES. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-/* Appends the jobs that exist, from any queue and in any order. Takes up to max_batch distinct ids. */
+/* Appends the jobs that exist, from any queue and in any order. Up to max_batch distinct ids. */
 int jobq__store_find_many(jobq__store *store, const jobq_slice *ids, size_t count, bool omits_large,
                           jobq_batch *out);
 int jobq__store_list(jobq__store *store, jobq_list_params *params);
