@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Symfony\Component\Console\Exception\InvalidArgumentException;
-use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
@@ -49,29 +48,6 @@ final class FailureRouting
 
         return $failureName !== $name &&
             (!$this->transports->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
-    }
-
-    /**
-     * Returns the failure transports of another kind that serve one of the queues and can list their messages.
-     *
-     * @param list<string> $queues
-     * @return array<string, ListableReceiverInterface> by name
-     */
-    public function listableForeignTransports(array $queues): array
-    {
-        $found = [];
-        foreach ($this->failureNames as $name) {
-            $receiver = $this->receivers->get($name);
-            if (
-                $receiver instanceof ListableReceiverInterface &&
-                !$this->transports->find($name) &&
-                array_intersect(array_column($this->servedBy($name), 'queue'), $queues)
-            ) {
-                $found[$name] = $receiver;
-            }
-        }
-
-        return $found;
     }
 
     /**

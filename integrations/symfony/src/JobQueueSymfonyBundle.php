@@ -203,10 +203,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('kernel.event_subscriber')
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
-            ->args([
-                service('messenger.receiver_locator'),
-                service('.messenger.transport.native_php_serializer')->nullOnInvalid(),
-            ])
+            ->args([service('messenger.receiver_locator')])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand']);
 
         // The console commands.

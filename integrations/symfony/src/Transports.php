@@ -5,12 +5,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\Internal\QueueInternals;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\CloseableTransportInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
-use Symfony\Component\Messenger\Transport\Serialization\PhpSerializer;
 use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
@@ -48,7 +46,6 @@ final class Transports
      */
     public function __construct(
         private readonly ServiceProviderInterface $receivers,
-        private readonly ?PhpSerializer $phpSerializer = null,
         private readonly array $failureNames = [],
         ?ServiceProviderInterface $failureTransports = null,
         array $withOwnFailureTransport = [],
@@ -66,8 +63,6 @@ final class Transports
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->jobqueueTransports[$name] = $transport;
-        $listener = new DeletionListener($this->failures, $this->phpSerializer);
-        QueueInternals::setDeletionListener($transport->store, $listener(...));
 
         if (!in_array($name, $this->failureNames, true)) {
             return $transport;
