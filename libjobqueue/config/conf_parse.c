@@ -7,6 +7,7 @@
  * function parses one element of a list. They return 0, JOBQ_ENOMEM or JOBQ_EINVAL. The message for
  * an invalid value comes from conf_errors.c.
  */
+#include <jobqueue/filter.h>
 #include <math.h>
 #include <string.h>
 
@@ -281,7 +282,7 @@ static int read_list(const target *t, const char *p, size_t n)
 
 /* ---- timestamps ------------------------------------------------------------------------------ */
 
-bool jobq__time_parse(const char *p, size_t n, int64_t *ms_out)
+bool jobq_time_parse(const char *p, size_t n, int64_t *ms_out)
 {
     jobq_timestamp time;
     double unix_seconds;
@@ -304,7 +305,7 @@ bool jobq__time_parse(const char *p, size_t n, int64_t *ms_out)
 
 static int read_time(const target *t, const char *p, size_t n)
 {
-    return jobq__time_parse(p, n, t->field) ? 0 : JOBQ_EINVAL;
+    return jobq_time_parse(p, n, t->field) ? 0 : JOBQ_EINVAL;
 }
 
 /* Parses a duration, which counts from the push, or an absolute time as read_time does. */
@@ -318,7 +319,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
         if (seconds <= 0 || seconds > JOBQ__TEN_YEARS_S)
             return JOBQ_EINVAL;
         ms = to_ms(seconds);
-    } else if (!jobq__time_parse(p, n, &ms)) {
+    } else if (!jobq_time_parse(p, n, &ms)) {
         return JOBQ_EINVAL;
     }
     *(jobq__deadline_option *)t->field =

@@ -82,11 +82,4 @@ static inline void jobq__conf_mark_set(jobq_conf *conf, const jobq__option *opti
     conf->is_set[option->offset] = 1;
 }
 
-#define JOBQ__TIME_FORMAT \
-    "a time with its UTC offset, such as 2026-11-30T10:00:00Z or 2026-11-30T11:00:00+01:00"
-
-/* Parses an RFC 3339 time or a Unix time ("@1780000000.5"). Returns false if it is invalid. Times
- * up to the epoch give 1 ms, which is also in the past, because 0 means "not set". */
-bool jobq__time_parse(const char *p, size_t n, int64_t *ms_out);
-
 #endif

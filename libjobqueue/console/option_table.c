@@ -13,7 +13,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "config/conf_table.h"
 #include "console/format/print.h"
 #include "util/duration.h"
 #include "util/str.h"
@@ -145,7 +144,7 @@ static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *v
 
     if (jobq__duration_parse(value, strlen(value), /* unit_s */ 1, &seconds))
         return set_seconds(cli, option, value);
-    if (jobq__time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
+    if (jobq_time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
         return 0;
     return jobq__cli_usage(cli,
                            "option \"--%s\" must be a number of seconds, " JOBQ__DURATION_FORMAT

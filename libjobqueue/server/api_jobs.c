@@ -7,11 +7,11 @@
  * or graph of jobs.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/rerun.h>
 #include <jobqueue/sys/short_id.h>
 
 #include <string.h>
 
-#include "api/admin/retry_check.h"
 #include "server/api.h"
 #include "util/str.h"
 
@@ -138,20 +138,11 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
-static bool selects_no_parent(const void *context, const jobq_info *parent)
-{
-    (void)context;
-    (void)parent;
-    return false;
-}
-
-/* Tells the dashboard why a dead job cannot be retried. Unlike a dry run, this takes no locks. If
- * the check itself fails, the job is still shown. */
+/* If the check itself fails, the job is still shown. */
 static void write_retry_refusal(jobq__request *request, const jobq_info *job)
 {
-    jobq__retry_checker checker = {.queue = request->queue, .is_selected = selects_no_parent};
     const bool is_refused = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DEAD &&
-                            jobq__retry_check(&checker, job) == JOBQ_EINVAL;
+                            jobq_queue_check_retry(request->queue, job) == JOBQ_EINVAL;
 
     jobq__json_string(request->json, "retry_refusal",
                       is_refused ? jobq_error_message(jobq_error_last()) : NULL);

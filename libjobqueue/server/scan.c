@@ -10,7 +10,6 @@
 
 #include <string.h>
 
-#include "config/conf_table.h"
 #include "server/sampler.h"
 #include "util/duration.h"
 #include "util/str.h"
@@ -48,7 +47,7 @@ static int parse_age(jobq__request *request, const char *name, int64_t min_ms, i
     const char *text = jobq__request_string(request, name);
     double seconds;
 
-    if (!text || jobq__time_parse(text, strlen(text), time_ms))
+    if (!text || jobq_time_parse(text, strlen(text), time_ms))
         return 0;
     if (jobq__duration_parse(text, strlen(text), /* unit_s */ 1, &seconds))
         return jobq__request_duration(request, name, min_ms, duration_ms);

@@ -8,6 +8,8 @@
 #include <jobqueue/common.h>
 
 #define JOBQ__DURATION_FORMAT "a duration such as 90s, 15m, 1h30m or 2d"
+#define JOBQ__TIME_FORMAT \
+    "a time with its UTC offset, such as 2026-11-30T10:00:00Z or 2026-11-30T11:00:00+01:00"
 
 /* Parses numbers with the units d, h, m (or min), s and ms, in that order, or a bare number.
  * `unit_s` is the unit of *out and of a bare number, in seconds: with 3600, both "2" and "120m"

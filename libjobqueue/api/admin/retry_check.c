@@ -17,6 +17,8 @@
  */
 #include "api/admin/retry_check.h"
 
+#include <jobqueue/sys/rerun.h>
+
 #include "api/admin/list.h"
 #include "api/admin/retry_child.h"
 #include "api/admin/retry_from_step.h"
@@ -81,7 +83,8 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     const jobq_record *record = parent->record;
     int rc;
 
-    if (checker->is_fresh || !checker->is_selected(checker->context, parent))
+    if (checker->is_fresh || !checker->is_selected ||
+        !checker->is_selected(checker->context, parent))
         return 0;
     if (checker->depth >= MAX_ANCESTORS)
         return 1;
@@ -244,4 +247,9 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     jobq__batch_free(&batch);
     /* If the job has been deleted meanwhile, the retry itself will find that out. */
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+int jobq_queue_check_retry(jobq_queue *queue, const jobq_info *job)
+{
+    return jobq__retry_check(&(jobq__retry_checker){.queue = queue}, job);
 }

@@ -22,7 +22,8 @@ typedef struct {
     bool is_fresh;     /* as in jobq_action, like `step` */
     const char *step;
     /* A job can start child jobs, which run only while it waits for them. If a child's parent is
-     * dead, the checker calls this to ask whether the same command retries the parent too. */
+     * dead, the checker calls this to ask whether the same command retries the parent too. NULL
+     * means that it does not. */
     bool (*is_selected)(const void *context, const jobq_info *parent);
     const void *context;
 

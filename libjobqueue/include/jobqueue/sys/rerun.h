@@ -33,6 +33,9 @@ JOBQ_API const char *jobq_info_rerun_of(const jobq_info *job, size_t *n_out);
 /* Checks whether the job can be rerun, and returns 0 or a refusal. It does not check whether
  * another job holds the job's unique key. @since 0.1 */
 JOBQ_API int jobq_info_check_rerun(const jobq_info *job);
+/* Checks whether a dead job would run if it were retried. Unlike a dry run, this takes no locks,
+ * and ignores unique keys. Returns 0, JOBQ_EINVAL with the reason, or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_check_retry(jobq_queue *queue, const jobq_info *job);
 /* Gets the arguments that can be edited as a JSON object, whatever the job's state. Free *json_out
  * with jobq_text_free. Returns 0, a refusal or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_info_editable_arguments(const jobq_info *job, char **json_out);
