@@ -5,6 +5,7 @@
  * A done job may be stored, may have a summary in the history, or both. The history has no index,
  * so the summaries of all batches are deleted together at the end.
  */
+#include <signal.h>
 #include <string.h>
 
 #include "api/admin/id_set.h"
@@ -234,20 +235,38 @@ static int delete_batch(deletion *d, jobq_list **stored_out)
     return rc;
 }
 
+/* A repeated deletion would not find the jobs that the listener has missed, so Ctrl-C has to wait
+ * for the end of the batch. */
+static void defer_termination(const deletion *d, sigset_t *previous_out)
+{
+    sigset_t signals;
+
+    sigemptyset(&signals);
+    if (d->run->queue->deletion_listener) {
+        sigaddset(&signals, SIGINT);
+        sigaddset(&signals, SIGTERM);
+        sigaddset(&signals, SIGHUP);
+    }
+    pthread_sigmask(SIG_BLOCK, &signals, previous_out);
+}
+
 static int flush_batch(void *context)
 {
     deletion *d = context;
     const bool is_dry_run = d->run->action->dry_run;
     jobq_list *stored = NULL;
+    sigset_t signal_mask;
     int rc;
 
     if (d->count == 0)
         return 0;
+    defer_termination(d, &signal_mask);
     rc = is_dry_run ? 0 : delete_batch(d, &stored);
     for (size_t i = 0; i < d->count && rc == 0; i++)
         rc = report_result(d, &d->items[i]);
     if (rc == 0 && !is_dry_run && d->run->queue->deletion_listener)
         rc = call_listener(d);
+    pthread_sigmask(SIG_SETMASK, &signal_mask, NULL);
     if (rc == 0 && d->summary_keys.count >= MAX_SUMMARY_KEYS)
         rc = delete_noted_summaries(d);
 
