@@ -13,6 +13,7 @@ use Illuminate\Database\Events\TransactionCommitting;
 use Illuminate\Database\Events\TransactionRolledBack;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
+use Illuminate\Queue\Events\JobProcessing;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
@@ -57,6 +58,8 @@ final class SharedDatabase
      */
     private array $undoable = [];
 
+    private bool $hasRunJob = false;
+
     public function __construct(private readonly Application $app, private readonly Store $store)
     {
         $this->deferred = new \WeakMap();
@@ -68,6 +71,9 @@ final class SharedDatabase
         $this->app['events']->listen(TransactionCommitting::class, $this->putWritesFirst(...));
         $this->app['events']->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
         $this->app['events']->listen(TransactionRolledBack::class, $this->undoWrites(...));
+        $this->app['events']->listen(JobProcessing::class, function (JobProcessing $event): void {
+            $this->hasRunJob = $this->hasRunJob || $event->job instanceof Job;
+        });
     }
 
     // ---- Pushing through the application's connection ---------------------------------------------------------------
@@ -257,8 +263,10 @@ final class SharedDatabase
     private function hasOtherWriters(SQLiteConnection $connection): bool
     {
         $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
-        // Under jobqueue:work, jobs run in parallel, and each may update Laravel's table of batches.
-        if ($inPool && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
+        // Workers and deletions update Laravel's table of batches at the same time.
+        $updatesBatches = $inPool || $this->hasRunJob || $this->app->resolved(DeletionListener::class);
+        $batchDatabase = config('queue.batching.database') ?? config('database.default');
+        if ($updatesBatches && $connection->getName() === $batchDatabase) {
             return true;
         }
 
