@@ -164,7 +164,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     }
 
     /**
-     * Deletes the dead Laravel jobs, including cancelled ones, and returns their number. $olderThan is in seconds.
+     * Deletes the failed Laravel jobs, but no cancelled ones, and returns their number. $olderThan is in seconds.
      *
      * It deletes by name and age instead of by id, so that a job that is retried and fails again meanwhile is kept.
      */
@@ -173,11 +173,16 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         $deleted = 0;
         $refusal = null;
         foreach (Queue::all($this->app) as $driver) {
-            $names = $driver->deadJobs($queue, $olderThan, reason: 'any')->pluck('name')->unique(strict: true);
+            $names = $driver->deadJobs($queue, $olderThan)->pluck('name')->unique(strict: true);
             foreach ($names as $name) {
                 try {
                     $deleted += $driver->withoutDeletionListener(
-                        static fn($native) => $native->delete(queue: $queue, name: $name, olderThan: $olderThan),
+                        static fn($native) => $native->delete(
+                            queue: $queue,
+                            state: 'dead',
+                            name: $name,
+                            olderThan: $olderThan,
+                        ),
                     );
                 } catch (ActionIncomplete $e) {
                     // The store keeps a job that may still have to reverse its steps. The others are deleted anyway.

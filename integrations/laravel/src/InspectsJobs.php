@@ -110,11 +110,9 @@ trait InspectsJobs
      * @internal
      * @return LazyCollection<int, \JobQueue\JobInfo>
      */
-    public function deadJobs(?string $queue, int|float|null $olderThan = null, ?string $reason = null): LazyCollection
+    public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
     {
-        return LazyCollection::make(
-            fn() => $this->laravelJobs($queue, State::Dead, limit: 5, reason: $reason, olderThan: $olderThan),
-        );
+        return LazyCollection::make(fn() => $this->laravelJobs($queue, State::Dead, limit: 5, olderThan: $olderThan));
     }
 
     /**

@@ -234,12 +234,6 @@ def test_a_cancelled_job_is_retried_by_its_id(view):
     assert "a 1" in succeed(view)
 
 
-def test_flush_deletes_cancelled_jobs(view):
-    view.php(f"{STORE}->cancel(Queue::push(job('a')));")
-    view.artisan("queue:flush")
-    assert dead_jobs(view) == []
-
-
 def test_a_cancelled_job_that_throws_does_not_fail(view):
     job_id = view.php(
         """echo Queue::push(job('a', function ($job) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """A deletion inside the application updates failed_jobs, unique locks and batches (rule F4)."""
+import signal
 from pathlib import Path
 
 import pytest
@@ -172,3 +173,38 @@ def test_a_job_from_another_driver_is_deleted_by_its_model(app):
         Queue::pushRaw(Queue::connection('database')->pop()->getRawBody());"""
     )
     assert "1 deleted" in delete(app, "--arg=entry=5")
+
+
+def test_an_interrupted_deletion_has_counted_all_deleted_jobs_in_their_batch(app):
+    app.php(
+        """Bus::batch([new Export('ada'), new Export('ada')])
+            ->progress(fn () => posix_kill(getmypid(), SIGTERM))->dispatch();"""
+    )
+    delete(app, status=-signal.SIGTERM)
+    assert batch(app) == "0 pending, 0 failed"
+
+
+@pytest.mark.parametrize("command", ["jobqueue delete --state=ready --force", "queue:work --once"])
+def test_no_process_can_write_while_another_updates_a_batch_in_sqlite(app, command):
+    """Such a write would fail the update, which reads the batch first."""
+    app.php("dispatch_batch([new Export('ada')]);")
+    app.on_boot(
+        JOBS
+        + """DB::listen(function ($query) {
+            if (DB::transactionLevel() > 0 && str_contains($query->sql, 'from "job_batches"')) {
+                $other = new PDO('sqlite:' . DB::getDatabaseName(), options: [PDO::ATTR_TIMEOUT => 0]);
+                rescue(fn () => $other->exec('BEGIN IMMEDIATE'), fn () => print 'locked', report: false);
+            }
+        });"""
+    )
+    assert "locked" in app.start(*command.split()).output()
+    assert batch(app) == "0 pending, 0 failed"
+
+
+@pytest.mark.parametrize("command", ["queue:flush", "queue:prune-failed --hours=0"])
+def test_removing_failed_jobs_leaves_a_cancelled_member(app, command):
+    app.configure({"queue.failed.driver": "jobqueue"})
+    app.php("dispatch_batch([new Export('ada')]); Queue::native()->cancel(tag: 'ada');")
+    app.artisan(*command.split())
+    delete(app)
+    assert batch(app) == "0 pending, 0 failed"
