@@ -390,4 +390,5 @@ const size_t jobq__cli_option_count = JOBQ_ARRAY_LENGTH(jobq__cli_options);
 
 /* The option that names the code that runs the jobs. The host program provides its name (--exec,
  * --bootstrap or --app), placeholder and description. */
-const jobq__cli_option jobq__source_option = {"", "", "", "work delete", FIELD(source), set_string};
+const jobq__cli_option jobq__source_option = {
+    "", "", "", "work " ACTION_COMMANDS, FIELD(source), set_string};

@@ -106,7 +106,7 @@ static bool accepts_option(const jobq__command *command, const jobq__cli_option 
            jobq__str_list_contains(option->commands, command->name, strlen(command->name));
 }
 
-/* Whether the command takes the source option. "delete" does only if the binding can load an
+/* Whether the command takes the source option. An action does only if the binding can load an
  * application without running its worker. */
 static bool accepts_source(const jobq_console *binding, const jobq__command *command)
 {
@@ -127,6 +127,8 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
         if (command->run == jobq__cmd_delete)
             out->description =
                 "use this application's store, and also delete its records of the jobs";
+        else if (command->run != jobq__cmd_work)
+            out->description = "use this application's store";
         return true;
     }
 

@@ -37,6 +37,15 @@ load helpers
     assert_stderr_contains '--state=any'
 }
 
+@test "an action that finds nothing in its default state names the others" {
+    push a --id=a --tags=user:4
+    jobqueue cancel a
+    run_jobqueue 0 retry --tag=user:4
+    assert_stderr_contains '--reason=cancelled'
+    run_jobqueue 0 cancel --tag=user:4
+    assert_stderr_contains '--state=any'
+}
+
 @test "no part of a selection is ignored" {
     push a --id=a
     assert_usage_error 'only once' cancel --name=b --name=a

@@ -86,7 +86,7 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
         return NULL;
     case JOBQ_ACTION_DELETE:
         if (states == JOBQ__ONLY_RESERVED)
-            return "a deletion needs another state than running";
+            return "running jobs must be cancelled first; a deletion needs another state";
         return NULL;
     case JOBQ_ACTION_CANCEL:
         if (action->hard && !(states & JOBQ__ONLY_RESERVED))

@@ -20,11 +20,17 @@
 static const struct {
     const char *done, *in_progress;
     const char *question; /* begins the confirmation, as in "Permanently delete 3 jobs?" */
+    const char *default_states;
 } labels[] = {
-    [JOBQ_ACTION_CANCEL] = {"cancelled", "cancelling", JOBQ__MEMBERS_WARNING "\nCancel"},
-    [JOBQ_ACTION_RETRY] = {"retried", "retrying", "Run"},
-    [JOBQ_ACTION_DELETE] = {"deleted", "deleting", JOBQ__MEMBERS_WARNING "\nPermanently delete"},
-    [JOBQ_ACTION_MOVE] = {"moved", "moving", "Move"},
+    [JOBQ_ACTION_CANCEL] = {"cancelled", "cancelling", JOBQ__MEMBERS_WARNING "\nCancel",
+                            "only waiting jobs are selected; add --state=any for running ones"},
+    [JOBQ_ACTION_RETRY] =
+        {"retried", "retrying", "Run",
+         "only failed jobs are selected; use --reason=cancelled for cancelled ones"},
+    [JOBQ_ACTION_DELETE] = {"deleted", "deleting", JOBQ__MEMBERS_WARNING "\nPermanently delete",
+                            "only dead jobs are selected; add --state=any for the others"},
+    [JOBQ_ACTION_MOVE] = {"moved", "moving", "Move",
+                          "only waiting jobs are selected; use --state=dead for dead ones"},
 };
 
 typedef struct {
@@ -147,6 +153,20 @@ static void print_first_jobs(const action_command *command)
         printf("and %lld more\n", (long long)others);
 }
 
+/* Without --state, "jobs" lists more than an action selects. That would be a surprise if nothing
+ * was found, or if the user meant to delete a customer's jobs. */
+static void note_default_states(const action_command *command)
+{
+    const jobq_filter *filter = &command->cli->parsed.filter;
+    const jobq_action *action = &command->action;
+    const bool selects_by_content =
+        filter->name || filter->tag || filter->arg || filter->group || filter->search;
+
+    if (selects_by_content && !filter->state && !filter->reason &&
+        (action->affected + action->skipped == 0 || action->kind == JOBQ_ACTION_DELETE))
+        jobq__cli_notice(command->cli, "%s", labels[action->kind].default_states);
+}
+
 static void print_report(const action_command *command)
 {
     const jobq_action *action = &command->action;
@@ -205,13 +225,32 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
 
 void jobq__cli_warn_if_standalone(jobq__cli *cli)
 {
-    if (!cli->binding.ready_worker && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "like queue:clear, this changes only the store; run it inside the "
-                              "application to update a framework's failed jobs, results, unique "
-                              "locks and batches too");
+    const jobq_console *binding = &cli->binding;
+    const char *remedy = binding->load
+                             ? jobq__cli_format(cli, "delete with --%s", binding->source_option)
+                             : "run it inside the application";
+
+    if (!binding->ready_worker && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli,
+                         "like queue:clear, this changes only the store; %s to update a "
+                         "framework's failed jobs, results, unique locks and batches too",
+                         remedy);
 }
 
 /* ---- the commands ---------------------------------------------------------------------------- */
+
+/* Loads the application that --bootstrap or --app names. jobq__cli_open then uses its queue handle,
+ * which may have a deletion listener. */
+static int load_application(jobq__cli *cli)
+{
+    jobq_console *binding = &cli->binding;
+    int code;
+
+    if (cli->parsed.dsn)
+        return jobq__cli_usage(cli, "--dsn cannot be used with --%s", binding->source_option);
+    code = binding->load(binding->user_data, cli->parsed.source, NULL, &binding->ready_worker);
+    return code < 0 ? JOBQ__EXIT_FAILED : code; /* the binding reports its own error */
+}
 
 static int run_action(jobq__cli *cli, jobq_action_kind kind)
 {
@@ -236,8 +275,9 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
                    .on_job = record_job,
                    .user_data = &command}};
     const jobq_action *action = &command.action;
-    int code = jobq__cli_open(cli);
+    int code = parsed->source ? load_application(cli) : 0;
 
+    code = code ? code : jobq__cli_open(cli);
     if (code == 0 && !action->ids && !action->dry_run)
         code = count_and_confirm(&command);
     if (code == 0)
@@ -245,6 +285,7 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
     if (code)
         return code;
 
+    note_default_states(&command);
     if (action->to && action->affected)
         warn_if_target_idle(cli, action->to);
     if (jobq__cli_prints_text(cli))
@@ -289,32 +330,11 @@ int jobq__cmd_retry(jobq__cli *cli)
     return code;
 }
 
-/* Loads the application that --bootstrap or --app names. jobq__cli_open then uses its queue handle,
- * which may have a deletion listener. */
-static int load_application(jobq__cli *cli)
-{
-    jobq_console *binding = &cli->binding;
-    int code;
-
-    if (cli->parsed.dsn)
-        return jobq__cli_usage(cli, "--dsn cannot be used with --%s", binding->source_option);
-    code = binding->load(binding->user_data, cli->parsed.source, NULL, &binding->ready_worker);
-    return code < 0 ? JOBQ__EXIT_FAILED : code; /* the binding reports its own error */
-}
-
 int jobq__cmd_delete(jobq__cli *cli)
 {
     const jobq_filter *filter = &cli->parsed.filter;
-    const bool searches_payloads = filter->arg || filter->search;
-    const int code = cli->parsed.source ? load_application(cli) : 0;
 
-    if (code)
-        return code;
-
-    /* "jobs --tag=user:7" lists all states, so say which jobs the same filter misses here. */
-    if ((searches_payloads || filter->tag || filter->group) && !filter->state && !filter->reason)
-        jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
-    else if (searches_payloads && jobq__cli_prints_text(cli))
+    if ((filter->arg || filter->search) && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return run_action(cli, JOBQ_ACTION_DELETE);
 }

@@ -39,10 +39,10 @@ typedef struct {
      * `dsn` is the store that the user has named, or NULL. Make it the application's default: the
      * command fails with a usage error if the loaded worker uses another store.
      *
-     * Two commands call this:
+     * These commands call this:
      * - `work`, before the callback below. If a deployment requests a restart while the old code is
      *   still loading, the library passes the request on to the loaded worker.
-     * - `delete`, so that the application can delete its own records of the jobs. */
+     * - `cancel`, `retry`, `move` and `delete`, which then uses the deletion listener. */
     int (*load)(void *user_data, const char *source, const char *dsn, jobq_worker **worker_out);
 
     /* Runs the worker; NULL if the program has no `work` command. `queues` (`count` names) and
