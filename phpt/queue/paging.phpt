@@ -70,4 +70,4 @@ dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-d
 dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
-JobQueue\NotFound: no job has the id "never"
+JobQueue\ActionIncomplete: 0 deleted, 1 skipped: cannot delete job "never": it does not exist

@@ -92,7 +92,7 @@ def test_a_job_that_fails_before_it_notices_the_request_is_cancelled(queue: Queu
     job.fail("no")
     assert names(queue.jobs(state="dead", reason="cancelled")) == ["member"]
     info = queue.find_flow(flow)
-    assert info and (info.failed, info.dead) == (1, 0)
+    assert info and (info.pending, info.failed, info.dead) == (1, 0, 0)
 
 
 def test_the_retry_of_a_flow_leaves_them_out(queue: Queue) -> None:

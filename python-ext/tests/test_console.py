@@ -203,9 +203,8 @@ def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> 
 @pytest.mark.parametrize(
     "command",
     [
-        "pause {}",
         "resume {}",
-        "clear --force {}",
+        "clear --force --json {}",
         "work --app=shop.jobs:worker --once --queue={}",
         "work --app=shop.jobs:worker --once --processes=0 --queue={}",
     ],

@@ -143,7 +143,7 @@ check_control() {
 
     push_sample_jobs
     run_jobqueue 1 cancel "delayed-$QUEUE" "nothing-$QUEUE"
-    assert_stdout '1 cancelled'
+    assert_stdout '1 cancelled, 1 skipped'
     assert_stderr_contains "nothing-$QUEUE"
     run_jobqueue 0 jobs --state=dead --queue="$QUEUE" --reason=cancelled --json
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\"" '"reason":"cancelled"'

@@ -383,7 +383,7 @@ static void test_cancel_waiting_job(void **state)
     assert_string_equal(state_and_reason(p, ready), "dead cancelled");
     assert_string_equal(state_and_reason(p, delayed), "dead cancelled");
     assert_string_equal(last_outcome(p, ready), "stopped");
-    assert_int_equal(jobq_test_cancel(p->queue, ready, /* hard */ false), JOBQ_SKIP_NOT_FOUND);
+    assert_int_equal(jobq_test_cancel(p->queue, ready, /* hard */ false), JOBQ_SKIP_WRONG_STATE);
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
