@@ -37,7 +37,7 @@ foreach ([store(), 'memory:'] as $dsn) {
     $seen = [];
     for ($after = null; $page = $queue->jobs('dead', 'dead', limit: 10, after: $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
-        echo 'forgotten: ', $queue->delete([end($page)->id, end($page)->id]), "\n"; // a repeated id counts once
+        echo 'deleted: ', $queue->delete([end($page)->id, end($page)->id]), "\n"; // a repeated id counts once
     }
     echo implode(', ', $seen), "\n";
     show('dead', $queue->stats('dead')->dead);
@@ -49,11 +49,11 @@ foreach ([store(), 'memory:'] as $dsn) {
 --EXPECT--
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
-forgotten: 1
-forgotten: 1
-forgotten: 1
-forgotten: 1
-forgotten: 1
+deleted: 1
+deleted: 1
+deleted: 1
+deleted: 1
+deleted: 1
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
 dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
@@ -61,11 +61,11 @@ ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 JobQueue\ActionIncomplete: 0 deleted, 1 skipped: cannot delete job "never": it does not exist
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
-forgotten: 1
-forgotten: 1
-forgotten: 1
-forgotten: 1
-forgotten: 1
+deleted: 1
+deleted: 1
+deleted: 1
+deleted: 1
+deleted: 1
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
 dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)

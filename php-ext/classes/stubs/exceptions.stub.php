@@ -103,7 +103,7 @@ final class PayloadException extends QueueException
     public string $path = "";
 }
 
-/** The jobs listed in $ids were not found. Any other requested jobs were processed. */
+/** A job, flow or other object does not exist. For a job or flow, $ids has its id. */
 final class NotFound extends QueueException
 {
     /** @var list<string> */
