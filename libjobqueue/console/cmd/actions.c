@@ -223,6 +223,21 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
     jobq_workers_free(workers);
 }
 
+/* Returns the exit code. */
+static int report(const action_command *command)
+{
+    jobq__cli *cli = command->cli;
+    const jobq_action *action = &command->action;
+
+    note_default_states(command);
+    if (action->to && action->affected)
+        warn_if_target_idle(cli, action->to);
+    if (jobq__cli_prints_text(cli))
+        print_report(command);
+    write_json_report(command);
+    return action->skipped || cli->store_missing ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+}
+
 void jobq__cli_warn_if_standalone(jobq__cli *cli)
 {
     const jobq_console *binding = &cli->binding;
@@ -282,16 +297,7 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
         code = count_and_confirm(&command);
     if (code == 0)
         code = apply(&command, labels[kind].in_progress, /* expected */ action->affected);
-    if (code)
-        return code;
-
-    note_default_states(&command);
-    if (action->to && action->affected)
-        warn_if_target_idle(cli, action->to);
-    if (jobq__cli_prints_text(cli))
-        print_report(&command);
-    write_json_report(&command);
-    return action->skipped || cli->store_missing ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    return code ? code : report(&command);
 }
 
 /* "retry" selects dead jobs. After a bad deployment, many failed jobs still have tries left, so the
