@@ -24,6 +24,7 @@ require __DIR__ . '/applications.php';
 require __DIR__ . '/mail.php';
 require __DIR__ . '/peers.php';
 require __DIR__ . '/features.php';
+require __DIR__ . '/limits.php';
 require __DIR__ . '/capacity.php';
 require __DIR__ . '/bulk_actions.php';
 require __DIR__ . '/queues.php';
@@ -44,6 +45,7 @@ const GROUPS = [
     'mail' => Mail::class,
     'applications' => Applications::class,
     'features' => Features::class,
+    'limits' => Limits::class,
     'capacity' => Capacity::class,
     'bulk' => BulkActions::class,
     'queues' => Queues::class,
@@ -186,6 +188,12 @@ const TARGETS = [
     'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
     'feature_many_queues' => ['worker of 60 queues, against one queue', '/s', 'feature_plain', '>= ratio', 0.7],
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'limits_grouped' => ['5 ms jobs in a group, against plain', '/s', 'limits_plain', null, null],
+    'limits_rate' => ['5 ms jobs below a rate limit, against plain', '/s', 'limits_plain', null, null],
+    'limits_concurrency' => ['5 ms jobs at concurrency 8, against plain', '/s', 'limits_plain', null, null],
+    'limits_grouped_trips' => ['round trips per job in a group', '', 'limits_plain_trips', null, null],
+    'limits_rate_trips' => ['round trips per job below a rate limit', '', 'limits_plain_trips', null, null],
+    'limits_concurrency_trips' => ['round trips per job at concurrency 8', '', 'limits_plain_trips', null, null],
     'backlog_1000_worker' => ['1,000 queues, backlog: worker CPU', 'ms', 'backlog_10_worker', '<= ratio', 3],
     'backlog_1000_server' => ['1,000 queues, backlog: server CPU', 'ms', 'backlog_10_server', '<= ratio', 3],
     'backlog_1000_trips' => ['1,000 queues, backlog: round trips', '', 'backlog_10_trips', '<= ratio', 3],

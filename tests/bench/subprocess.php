@@ -161,6 +161,12 @@ function limit_tag(string $dsn, string $tag, string $options): array
     return [];
 }
 
+function limit_name(string $dsn, string $options): array
+{
+    (new Queue($dsn))->limit(QUEUE, ...['name' => 'noop'] + json_decode($options, true));
+    return [];
+}
+
 function await_workers(string $dsn, string $count): array
 {
     $queue = new Queue($dsn);
@@ -211,11 +217,11 @@ function serve(string $dsn, string $ledger, string $processes = '1'): array
 }
 
 /* Runs until stopped. Each job records its id, start time and pid, and then sleeps. */
-function log_starts(string $dsn, string $ledger, string $microseconds): array
+function log_starts(string $dsn, string $ledger, string $microseconds, string $processes = '1'): array
 {
     return work(
         $dsn,
-        1,
+        (int) $processes,
         function (Job $job, mixed $payload) use ($ledger, $microseconds): void {
             file_put_contents($ledger, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
             usleep((int) $microseconds);
