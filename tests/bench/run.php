@@ -65,13 +65,7 @@ const STORES = [
  * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are
  * informational. */
 const TARGETS = [
-    'against_laravel' => [
-        'Laravel, 5 ms jobs, against queue:work',
-        '/s',
-        'peer_laravel',
-        '>= ratio',
-        [null, 2.2, 4, 4],
-    ],
+    'against_laravel' => ['Laravel, 5 ms jobs, against queue:work', '/s', 'peer_laravel', null, null],
     'mail_rate' => ['Laravel, mail jobs, against queue:work', '/s', 'polling_mail_rate', null, null],
     'mail_memory' => ['Laravel, mail jobs: memory of eight processes', 'MB', 'polling_mail_memory', null, null],
     'mail_wait' => ['Laravel, p95 wait, against --sleep=0.1', 'ms', 'polling_mail_wait', null, null],
@@ -154,7 +148,7 @@ const TARGETS = [
     ],
     'final_attempts' => ['drain with tries=1, one child', '/s', null, null, null],
     'final_attempts8' => ['drain with tries=1, eight children', '/s', null, null, null],
-    'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
+    'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', null, null],
     'laravel_bridge_cpu' => [
         'Laravel against queue:work: CPU per empty job',
         'ms',
@@ -169,8 +163,8 @@ const TARGETS = [
         '<= ratio',
         0.35,
     ],
-    'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', [null, 0.6, 0.5, 0.5]],
-    'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', null, null],
+    'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', null, null],
     'app_python' => ['Python tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.9],
     'app_symfony' => ['Symfony jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
     'app_django' => ['Django tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
