@@ -84,6 +84,7 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
 static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue)
 {
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    queue->status.claimed_until_ms = 0; /* an earlier round cannot have seen this work */
 }
 
 /* ---- before an exchange ---------------------------------------------------------------------- */

@@ -159,19 +159,23 @@ static bool gives_up_on_application(const jobq__policy_input *input)
            !in_outage(input) && input->jobs.assigned == 0;
 }
 
+bool jobq__policy_exits_when_empty(const jobq__policy_input *input)
+{
+    return input->limits.once || input->limits.stop_when_empty ||
+           input->limits.stop_when_empty_for_ms > 0;
+}
+
 /* Whether the worker keeps running for now, even if it reaches max_time or a similar condition. */
 static bool ignores_stop_conditions(const jobq__policy_input *input)
 {
-    const bool exits_when_empty =
-        input->limits.once || input->limits.stop_when_empty || input->limits.stop_when_empty_for_ms;
-
     /* A worker may requeue the jobs of a dead worker only after a grace period (core/rescue.h). If
      * short-lived workers all exited during that period, the jobs would never be requeued. */
     if (input->limits.rescue_delays_exit)
         return true;
     /* If an operator has paused this worker by its id, exiting would end the pause: a process
      * manager would start a worker with another id. */
-    return input->control.paused_by_id && !exits_when_empty && !over_max_failures(input);
+    return input->control.paused_by_id && !jobq__policy_exits_when_empty(input) &&
+           !over_max_failures(input);
 }
 
 /* Sets out->stop_reason if the worker should begin to shut down. The conditions are tested in order

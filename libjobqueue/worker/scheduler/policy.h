@@ -151,6 +151,7 @@ typedef struct {
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
 /* Whether the last fetch exhausted the queues and no fetch has been requested since. */
 bool jobq__policy_queues_are_empty(const jobq__policy_input *input);
+bool jobq__policy_exits_when_empty(const jobq__policy_input *input);
 /* Whether the worker would fetch a job if a child had room for it. */
 bool jobq__policy_may_fetch(const jobq__policy_input *input);
 /* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`

@@ -58,6 +58,18 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
+/* A worker that has seen another process's claim leaves the queue's rounds to that process. If work
+ * remains, its wait on the store or its next status says so. Trying again without looking would
+ * make idle workers take the claim from each other for ever.
+ *
+ * It must try again if it will not be told: a paused queue has no status, and a worker that exits
+ * on empty queues does not wait. */
+static bool leaves_rounds_to_other(const jobq__scheduler *scheduler, size_t i)
+{
+    return scheduler->coordination->queues[i].status.claimed_until_ms != 0 &&
+           !scheduler->pauses->paused[i] && !jobq__policy_exits_when_empty(&scheduler->input);
+}
+
 /* Whether a round would have something to do, such as to fire a timer or unblock wanted jobs. */
 static bool has_pending_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
@@ -105,6 +117,8 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
         jobq__max(store_now_ms + backoff_left_ms, queue->status.claimed_until_ms);
     int64_t wanted_store_ms = store_now_ms;
 
+    if (leaves_rounds_to_other(scheduler, i))
+        return NEVER;
     if (!has_pending_work(scheduler, i, store_now_ms))
         wanted_store_ms = timer_round_at(queue, scheduler->pauses->paused[i], store_now_ms);
     if (wanted_store_ms == NEVER)
@@ -168,8 +182,9 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
                                 round_deadline(scheduler, queue, round_store_ms - store_now_ms));
         if (!scheduler->pauses->paused[i])
             jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
-        input->fetch.round_pending |=
-            queue->failures <= MAX_AWAITED_FAILURES && has_pending_work(scheduler, i, store_now_ms);
+        input->fetch.round_pending |= round_store_ms != NEVER &&
+                                      queue->failures <= MAX_AWAITED_FAILURES &&
+                                      has_pending_work(scheduler, i, store_now_ms);
     }
 }
 

@@ -13,8 +13,8 @@
  * 3. A round "admits" as many jobs as the demand and the limit allow, say 3. They are now ready.
  * 4. The next fetch takes those 3. No job is runnable any more, so it includes "low" again.
  *
- * This file does step 3 and requests step 4. If the round fails, or another process has the queue's
- * lock (its "claim"), the worker tries again later. Its other queues continue meanwhile.
+ * This file does step 3 and requests step 4. If the round fails, the worker tries again later. Its
+ * other queues continue meanwhile.
  */
 #include "worker/scheduler/run_round.h"
 
@@ -25,8 +25,7 @@
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/job_table.h"
 
-/* When to try again if another process has the claim. Usually this worker learns of the release
- * long before that. */
+/* The assumed length of another process's claim, until a status reports the real one. */
 enum { CLAIM_RETRY_MS = 50 };
 
 /* Logs that a round has skipped runs of the schedule `name`. */
