@@ -324,6 +324,19 @@ static void let_overdue_jobs_go_first(jobq__scheduler *scheduler)
         jobq__jobs_requeue_prefetched(scheduler);
 }
 
+/* Whether a round is due in one of the queues, which explains a wakeup without a job. */
+static bool shows_due_round(const jobq_exchange *exchange)
+{
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++) {
+        const jobq_queue_status *status = &exchange->status[i];
+
+        if (status->reported && status->claimed_until_ms == 0 && status->due_at_ms > 0 &&
+            status->due_at_ms <= exchange->now_ms)
+            return true;
+    }
+    return false;
+}
+
 /* After a fetch from the ordinary queues: notes whether they are empty, and requests the fetches
  * that must follow. `more_queues` means that the fetch left out queues that should now be fetched
  * from. */
@@ -334,7 +347,7 @@ static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exc
     const bool never_polled_hooks = scheduler->hooks->polled_ms == 0;
 
     /* The store also wakes the worker for a hook job, which this fetch could not find. */
-    if (fetched == 0 && (expected_jobs || never_polled_hooks))
+    if (fetched == 0 && ((expected_jobs && !shows_due_round(exchange)) || never_polled_hooks))
         scheduler->input.hooks.should_fetch = true;
     jobq__scheduler_record_fetch(scheduler, /* exhausted */ fetched == 0 || exchange->exhausted,
                                  exchange->ready_jobs_locked);
