@@ -14,6 +14,7 @@
 
 #include "worker/scheduler/active.h"
 #include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/pause_state.h"
 
@@ -36,6 +37,16 @@ static void schedule_next_run(jobq__scheduler *scheduler, int64_t next_due_ms)
     scheduler->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at_ms, earliest_ms), latest_ms);
 }
 
+/* After a run that found nothing, another worker was probably faster, and will be so again. If all
+ * idle workers kept their timers, each would run maintenance for every delayed job. This one
+ * therefore sets no timer for a tenth of a lease. Its wait on the store still reports due jobs. */
+static int64_t due_time_for_idle_worker(const jobq__scheduler *scheduler, int64_t next_due_ms)
+{
+    if (jobq__jobs_count(scheduler) > 0 || next_due_ms <= jobq__scheduler_store_now(scheduler))
+        return next_due_ms;
+    return jobq__max(next_due_ms, scheduler->maintenance->yield_until_ms);
+}
+
 /* Whether a fetch has left out a queue that the worker serves. It may have asked for jobs from only
  * some queues, from none, or from the internal queues of failure hooks (`failed` callbacks). */
 static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
@@ -53,7 +64,9 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
     const bool is_incomplete =
         has_skipped_queues(scheduler, exchange) || scheduler->input.outage.rescue_deferred;
 
-    schedule_next_run(scheduler, exchange->next_due_ms);
+    if (exchange->settle_count > 0) /* the worker is not idle */
+        scheduler->maintenance->yield_until_ms = 0;
+    schedule_next_run(scheduler, due_time_for_idle_worker(scheduler, exchange->next_due_ms));
     if (is_incomplete && planned_ms && planned_ms < scheduler->input.deadlines.maintain_at_ms)
         scheduler->input.deadlines.maintain_at_ms = planned_ms;
 }
@@ -98,8 +111,12 @@ static void schedule_after_run(jobq__scheduler *scheduler, const jobq_maintenanc
 
     scheduler->maintenance->not_before_ms =
         result->handled > 0 ? 0 : scheduler->now_ms + IDLE_PAUSE_MS;
+    scheduler->maintenance->yield_until_ms =
+        result->handled > 0 ? 0 : result->now_ms + scheduler->input.lease_ms / 10;
     /* A run that has left `more` work is followed by another at once. */
-    schedule_next_run(scheduler, result->more ? result->now_ms : result->next_due_ms);
+    schedule_next_run(scheduler, result->more
+                                     ? result->now_ms
+                                     : due_time_for_idle_worker(scheduler, result->next_due_ms));
     if (scheduler->input.outage.rescue_deferred &&
         scheduler->input.deadlines.maintain_at_ms > rescue_check_ms)
         scheduler->input.deadlines.maintain_at_ms = rescue_check_ms;

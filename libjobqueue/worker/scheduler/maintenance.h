@@ -9,7 +9,8 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__maintenance {
-    int64_t not_before_ms; /* monotonic; delays the next run after one that found no work */
+    int64_t not_before_ms;  /* monotonic; delays the next run after one that found no work */
+    int64_t yield_until_ms; /* on the store's clock; see due_time_for_idle_worker */
 } jobq__maintenance;
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
