@@ -19,6 +19,7 @@
  */
 #include "driver/redis/exchange.h"
 
+#include "util/clock.h"
 #include "util/error.h"
 
 /* Identifies the worker's list of queues, to notice when it changes between exchanges. */
@@ -233,6 +234,8 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
         jobq__redis_requeue_all(&fetch);
         return rc;
     }
+    if (fetch.count > 0 || exchange->settle_count > 0)
+        store->last_job_ms = jobq__clock_mono_ms();
     exchange->now_ms = fetch.now_ms;
     exchange->control_version = store->control_version;
     exchange->next_due_ms = next_due(&fetch);

@@ -84,6 +84,7 @@ typedef struct {
     /* Connections, and the workers that use them: */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
     rds_waiter *waiter;   /* the subscriptions that wake an idle worker; NULL until used */
+    int64_t last_job_ms;  /* monotonic; when it last reserved or settled a job, or first waited */
     rds_watcher *watcher; /* tracks which of very many queues have work (watch.c) */
     rds_cluster *cluster; /* NULL for a single server */
     rds_finished_reader finished_reader;

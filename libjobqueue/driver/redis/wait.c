@@ -59,10 +59,11 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
     for (size_t i = 0; i < waiter->subscriber->queues.count; i += queues_per_call, scripts++) {
         jobq__redis_begin_script(store, script, &waiter->subscriber->queues.names[i],
                                  queues_per_call,
-                                 /* argc */ 3);
+                                 /* argc */ 4);
         jobq__redis_add_int(&store->conn, (int64_t)queues_per_call);
         jobq__redis_add_buf(&store->conn, &waiter->subscriber->channel);
         jobq__redis_add_int(&store->conn, waiter->interval_ms);
+        jobq__redis_add_int(&store->conn, jobq__clock_mono_ms() - store->last_job_ms);
     }
     return scripts;
 }
@@ -178,8 +179,10 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
         return jobq__redis_wait_for_job(store, params);
     if (params->watch)
         return jobq__redis_wait_for_watch(store, params, end_ms);
-    if (!store->waiter)
+    if (!store->waiter) {
         store->waiter = new_waiter(store);
+        store->last_job_ms = jobq__clock_mono_ms();
+    }
     if (!store->waiter)
         return jobq__error_nomem();
 

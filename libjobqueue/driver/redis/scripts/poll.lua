@@ -9,6 +9,7 @@
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the caller's wake-up channel
 --   ARGV[3]     milliseconds between the caller's polls
+--   ARGV[4]     milliseconds since the caller last had a job
 --
 -- Returns the milliseconds until the caller should reserve: 0 for now, -1 if no job is expected.
 
@@ -17,11 +18,13 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local IDLE_TTL_MS = 2 * HOUR_MS -- longer than any worker's interval (the option `sleep`)
+local MAX_IDLE_MS = HOUR_MS
+local IDLE_TTL_MS = MAX_IDLE_MS + 2 * HOUR_MS -- outlasts any worker's interval (the option `sleep`)
 local queue_count = tonumber(ARGV[1])
 local channel = ARGV[2]
 local poll_ms = ARGV[3]
 local now = current_time()
+local idle_since = now - math.min(tonumber(ARGV[4]), MAX_IDLE_MS)
 
 -- Tries to make the caller the owner of :timer, and returns whether it now is. Only the owner wakes
 -- up for the queue's next delayed job or round, so that idle workers do not all wake at once. The
@@ -50,9 +53,9 @@ for i = 1, queue_count do
         return 0
     end
 
-    -- :idle has the channels of the idle workers, scored by their last poll.
+    -- :idle has the channels of the idle workers, scored by the time of their last job.
     call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
-    call('ZADD', queue .. ':idle', now, channel)
+    call('ZADD', queue .. ':idle', idle_since, channel)
     call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)
     if due_at < NEVER and acquire_timer(queue) then
         earliest = math.min(earliest, due_at)

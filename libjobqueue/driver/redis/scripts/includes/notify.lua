@@ -3,7 +3,7 @@
 -- Wakes idle workers (wait.c) and clients that are waiting for a job to finish (wait_job.c).
 --
 -- The sorted set :idle lists the Pub/Sub channels of a queue's idle workers, scored by the time of
--- their last poll. Workers that watch many queues share one channel, which has the score 'inf' and
+-- their last job. Workers that watch many queues share one channel, which has the score 'inf' and
 -- is sent the queue's key (watch.lua).
 
 --- @include "includes/base"
@@ -11,6 +11,8 @@
 -- Wakes up to `count` of a queue's most recently idle workers, skipping those that have
 -- disconnected. The message is 'ready' (reserve now) or 'poll' (run poll.lua again). Returns
 -- whether there were that many. The shared channel comes first and does not count.
+--
+-- This order keeps light traffic on few workers. Each one that gets jobs also writes metrics.
 local function wake_workers(queue, message, count)
     while count > 0 do
         local entry = call('ZPOPMAX', queue .. ':idle')
