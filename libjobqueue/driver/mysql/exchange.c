@@ -194,10 +194,7 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
     if (rc < 0)
         jobq__sql_truncate_batch(exchange->out, call.start);
 
-    /* An idle worker polls for jobs at growing intervals. Any activity or error resets the
-     * interval, so 0 means that the worker has been active since its last wait. */
-    if (rc < 0 || exchange->settle_count || has_reserved_jobs(&call))
-        store->poll_interval_ms = 0;
-    jobq__mysql_prepare_next_wait(store, exchange, rc, /* active */ store->poll_interval_ms == 0);
+    jobq__mysql_prepare_next_wait(store, exchange, rc,
+                                  /* active */ exchange->settle_count || has_reserved_jobs(&call));
     return rc;
 }

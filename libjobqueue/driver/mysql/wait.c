@@ -2,7 +2,8 @@
  *
  * Blocks an idle worker until its queues may have work, or a client until a job has ended. MySQL
  * has no notifications, so a wait polls, sleeps and polls again. The sleeps start at 10 ms and grow
- * while nothing happens, even from one wait to the next.
+ * with each poll, even from one wait to the next. Only reserving or settling a job shortens them,
+ * and by a fixed factor. A job thus causes the same number of polls, however many workers are idle.
  *
  * A poll also reads the "control version", which every pause, restart or cancel request increments.
  * The wait ends if that differs from the version that the worker has seen.
@@ -27,6 +28,7 @@ enum {
     CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
     EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
     RECENT_ACTIVITY_US = 100000,  /* for this long after a job, more jobs are likely */
+    SPEEDUP_PER_EXCHANGE = 2,     /* divides the interval after an exchange that handled jobs */
     KEEP_WAITING = 100 /* a result that is distinct from JOBQ_WAIT_*, which all end the wait */
 };
 
@@ -127,8 +129,10 @@ void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exch
     if (rc == 0 && !active && exchange->queue_count > 0 &&
         jobq__queue_is_internal(exchange->queues[0]))
         return;
-    if (rc == 0 && active)
+    if (rc == 0 && active) {
         store->last_active_us = now_us;
+        store->poll_interval_ms /= SPEEDUP_PER_EXCHANGE;
+    }
 
     store->found_empty.at_us = 0; /* forget the previous result */
     if (rc < 0 || !found_no_more_work(exchange))
@@ -167,7 +171,8 @@ static int64_t schedule_next_poll(mysql_store *store, const jobq_wait *wait, int
         wait->control_version && wait->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : wait->poll_ms;
     int64_t sleep_ms = jobq__poll_backoff(&store->poll_interval_ms, max_ms), next_us;
 
-    if (due_in_ms > 0 && due_in_ms < sleep_ms)
+    /* If workers that have long been idle woke for a due time too, all would do so together. */
+    if (due_in_ms > 0 && due_in_ms < sleep_ms && sleep_ms < max_ms)
         sleep_ms = due_in_ms;
     next_us = jobq__clock_mono_us() + sleep_ms * 1000;
     return next_us < deadline_us ? next_us : deadline_us;
@@ -207,11 +212,9 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
     const int64_t timeout_ms =
         wait->timeout_ms < 0 || wait->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : wait->timeout_ms;
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
-    /* Every poll reports locked jobs as ready, so finding them must not restart the backoff. */
-    const bool contended = store->contended && has_queues(wait);
     int result = KEEP_WAITING;
 
-    if (contended)
+    if (store->contended && has_queues(wait))
         result = sleep_until_poll(store, wait, /* due_in_ms */ -1, deadline_us);
     else if (is_known_empty(store, wait))
         result = sleep_after_empty_exchange(store, wait, deadline_us);
@@ -223,8 +226,8 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
         if (rc < 0)
             return rc;
         if (state.result != KEEP_WAITING) {
-            if (!contended)
-                store->poll_interval_ms = 0; /* restart the backoff */
+            if (wait->job.p) /* the next job that this client awaits may end soon too */
+                store->poll_interval_ms = 0;
             return state.result;
         }
         result = sleep_until_poll(store, wait, state.due_in_ms, deadline_us);
