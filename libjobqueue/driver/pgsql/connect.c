@@ -33,7 +33,7 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     store->conn = NULL;
     store->broken = store->listening = store->unreplicated = false;
     store->wakeup_count = 0;
-    store->listener_expires_us = store->watch_renew_us = 0;
+    store->listener_expires_us = store->listener_position = store->watch_renew_us = 0;
     store->pid = 0;
     for (int i = 0; i < store->statement_count; i++)
         store->statements[i].used = store->statements[i].prepared = false;

@@ -58,7 +58,7 @@ struct pgsql_store {
     PGconn *conn;
     size_t host_index; /* the host to try first, modulo the number of hosts */
     bool pooled;       /* the session may be shared, so keep no state in it */
-    bool listening;    /* LISTEN has been executed */
+    bool listening;    /* LISTEN is in effect */
     pgsql_statement statements[PG_MAX_STATEMENTS];
     int statement_count;
 
@@ -89,6 +89,7 @@ struct pgsql_store {
     int64_t listener_key;        /* identifies this listener */
     int64_t listener_expires_us; /* 0 = not registered */
     int64_t listener_hash;       /* of the registered queues */
+    int64_t listener_position;   /* how many idle listeners preceded it at the last check */
     int64_t registered_us;       /* when it registered */
     int64_t wait_ended_us;       /* a worker that stays busy for long after this unregisters */
 

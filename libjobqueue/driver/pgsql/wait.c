@@ -20,8 +20,8 @@
  * Such a request increments the store's "control version". A check returns JOBQ_WAIT_CONTROL if
  * that differs from the version that the caller has passed.
  *
- * Behind a connection pooler, there are no notifications and store->listening is false. The checks
- * then repeat at growing intervals.
+ * Behind a connection pooler, there are no notifications, and the checks repeat at growing
+ * intervals. Idle workers beyond PG_MAX_LISTENING only check too, at a fixed interval.
  */
 #include "driver/pgsql/wait.h"
 
@@ -41,11 +41,6 @@ enum {
 static const int64_t recheck_us[] = {10000, 100000};
 enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 
-typedef struct {
-    int recheck_index;  /* index into recheck_us; RECHECKS when finished */
-    int64_t backoff_ms; /* without notifications: the growing interval between checks */
-} check_schedule;
-
 /* Returns the limit of a backoff: the caller's poll interval, but short enough for a worker to
  * notice a pause or restart within a second. */
 static int64_t max_poll_interval_ms(const jobq_wait *params)
@@ -55,16 +50,16 @@ static int64_t max_poll_interval_ms(const jobq_wait *params)
 }
 
 /* Returns the time of the next check, which happens even if no notification arrives. */
-static int64_t schedule_check(const pgsql_store *store, const pgsql_wait *wait,
-                              check_schedule *schedule)
+static int64_t schedule_check(const pgsql_store *store, const pgsql_wait *wait, int64_t *backoff_ms)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
+    if (store->pooled)
+        return now_us + jobq__poll_backoff(backoff_ms, max_poll_interval_ms(wait->params)) * 1000;
     if (!store->listening)
-        return now_us +
-               jobq__poll_backoff(&schedule->backoff_ms, max_poll_interval_ms(wait->params)) * 1000;
-    while (schedule->recheck_index < RECHECKS) {
-        const int64_t at_us = store->registered_us + recheck_us[schedule->recheck_index++];
+        return now_us + (int64_t)CONTROL_POLL_MS * 1000;
+    for (size_t i = 0; i < RECHECKS; i++) {
+        const int64_t at_us = store->registered_us + recheck_us[i];
 
         if (at_us > now_us)
             return at_us;
@@ -156,7 +151,7 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
     const bool was_notified = jobq__pgsql_drain_earlier_notifications(store, wait);
     const jobq_watch *watch = wait->params->watch; /* see watch_placeholder_queue */
     pgsql_timers timers = {.timeout_at_us = timeout_at_us};
-    check_schedule schedule = {0};
+    int64_t backoff_ms = 0;
     int check_result = 0; /* 0 until a check returns a JOBQ_WAIT_* value or an error */
 
     if (!was_notified && can_skip_first_check(store, wait))
@@ -165,12 +160,16 @@ static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout
         check_result = jobq__pgsql_check_store(store, wait, &timers.due_us);
 
     while (check_result == 0) {
+        const int rc = jobq__pgsql_update_listening(store, wait);
         int sleep_result;
 
+        if (rc < 0)
+            return rc;
         store->locked_job.is_suspected = false; /* no job is ready, not even a locked one */
+        timers.next_check_us = schedule_check(store, wait, &backoff_ms);
+        jobq__pgsql_defer_due_time(store, &timers);
         if (watch && watch->timer_ms) /* when a watched queue next has work; also monotonic */
             timers.due_us = jobq__min(timers.due_us, watch->timer_ms * 1000);
-        timers.next_check_us = schedule_check(store, wait, &schedule);
         sleep_result = jobq__pgsql_sleep(store, wait, &timers);
         if (sleep_result != PG_SLEEP_CHECK && sleep_result != PG_SLEEP_CONTROL)
             return to_wait_result(sleep_result);
@@ -207,7 +206,7 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     if (params->timeout_ms >= 0)
         timeout_at_us =
             jobq__clock_mono_us() + jobq__min(params->timeout_ms, PG_MAX_WAIT_MS) * 1000;
-    rc = jobq__pgsql_start_listening(store);
+    rc = jobq__pgsql_update_listening(store, &wait);
     if (rc == 0)
         rc = wait_loop(store, &wait, timeout_at_us);
     store->empty_queues.found_us = 0; /* an exchange's result is good for only one wait */

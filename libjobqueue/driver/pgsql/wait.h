@@ -3,7 +3,7 @@
  * The parts of a wait (wait.c), which blocks an idle worker until its queues may have work, or a
  * client until a job has ended. A worker waits for the queue "mail" like this:
  *
- * 1. It executes LISTEN, once per connection.
+ * 1. It executes LISTEN, unless it has already done so.
  * 2. It "checks": one query looks for work, and "registers" the connection for "mail" in the table
  *    `listener`. LISTEN alone is not enough, because pushes skip NOTIFY for a queue without
  *    listeners. A registration serves later waits too, until it expires or is removed.
@@ -21,6 +21,13 @@ enum {
     PG_MAX_CHECK_INTERVAL_US = 30000000, /* a wait queries the store at least this often */
     PG_MAX_WAIT_MS = 1000000000          /* keeps the conversion to microseconds from overflowing */
 };
+
+/* Every NOTIFY wakes the server process of each listening connection. Only this many idle workers
+ * of a queue therefore listen: those that a push would choose first. The others poll. */
+enum { PG_MAX_LISTENING = 8 };
+
+/* Where one listener is enough, each reacts this much later than the one before it. */
+enum { PG_DELAY_PER_POSITION_US = 25000 };
 
 /* A client that waits for a job registers for notifications as if for a queue whose name is this
  * byte plus the job's id. No real queue name starts with it. */
@@ -83,10 +90,12 @@ enum {
     PG_SLEEP_CONTROL  /* a change of the control version was announced */
 };
 
-/* Executes LISTEN, unless that was done before or the connection goes through a pooler. */
-int jobq__pgsql_start_listening(pgsql_store *store);
+/* Executes LISTEN or UNLISTEN if the connection's position among the listeners requires that. */
+int jobq__pgsql_update_listening(pgsql_store *store, const pgsql_wait *wait);
 /* Consumes the notifications that arrived before this wait. Returns whether any concerns it. */
 bool jobq__pgsql_drain_earlier_notifications(pgsql_store *store, const pgsql_wait *wait);
+/* Replaces timers->due_us with a later check, unless this is the first of the idle listeners. */
+void jobq__pgsql_defer_due_time(const pgsql_store *store, pgsql_timers *timers);
 /* Sleeps until a relevant notification or a timer. Returns a PG_SLEEP_ value or an error. */
 int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers);
 

@@ -27,12 +27,12 @@ enum {
 };
 
 /* Whether the registration is missing, expires soon, or does not cover this wait. A connection
- * behind a pooler is not `listening`: it gets no notifications, and so never registers. */
+ * behind a pooler gets no notifications, and so never registers. */
 bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait)
 {
     const bool awaits_anything = wait->params->queue_count > 0 || jobq__pgsql_awaits_job(wait);
 
-    if (!store->listening || !awaits_anything)
+    if (store->pooled || !awaits_anything)
         return false;
     return store->listener_expires_us - jobq__clock_mono_us() < RENEW_MARGIN_US ||
            store->listener_hash != wait->listener_hash;
@@ -73,6 +73,7 @@ enum {
     POLL_ELAPSED_US,   /* how long the query took */
     POLL_CONTROL_VERSION,
     POLL_COORDINATE_AT, /* when a worker must next apply limits or advance batches; 0 = never */
+    POLL_LISTENER_POSITION,
     POLL_COLUMNS
 };
 
@@ -96,12 +97,13 @@ static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t du
     if (jobq__pgsql_awaits_job(wait))
         jobq__pgsql_append_slice(&args, jobq__slice_text(wait->job_key));
     jobq__pgsql_add_marks(store, &args, wait->params->queues, wait->params->queue_count);
-    jobq__pgsql_add_optional_int(&args, registering, store->listener_key);
-    jobq__pgsql_add_int(&args, REGISTRATION_TTL_MS);
+    jobq__pgsql_add_optional_int(&args, !store->pooled, store->listener_key);
+    jobq__pgsql_add_optional_int(&args, registering, REGISTRATION_TTL_MS);
     jobq__pgsql_add_int(&args, due_mark);
     rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
     if (rc < 0)
         return rc;
+    store->listener_position = jobq__min(row[POLL_LISTENER_POSITION], PG_MAX_LISTENING);
     if (registering)
         record_registration(store, wait);
     return 0;
@@ -164,7 +166,7 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
     jobq__pgsql_add_text_array(&args, queues, count);
     jobq__pgsql_add_marks(store, &args, NULL, 0);
     jobq__pgsql_add_null(&args, PG_INT8); /* listener_key */
-    jobq__pgsql_add_int(&args, 0);        /* listener_ttl */
+    jobq__pgsql_add_null(&args, PG_INT8); /* listener_ttl */
     jobq__pgsql_add_int(&args, 0);        /* due_mark */
     rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
     if (rc == 0)

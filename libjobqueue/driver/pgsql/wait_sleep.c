@@ -26,13 +26,22 @@
 #include "util/clock.h"
 #include "util/platform.h"
 
-int jobq__pgsql_start_listening(pgsql_store *store)
+int jobq__pgsql_update_listening(pgsql_store *store, const pgsql_wait *wait)
 {
-    if (store->pooled || store->listening)
+    /* Other listeners cannot stand in for a watch, whose position ignores its queues. */
+    const bool is_needed = store->listener_position < PG_MAX_LISTENING || wait->params->watch ||
+                           jobq__pgsql_awaits_job(wait);
+    int rc;
+
+    if (store->pooled || store->listening == is_needed)
         return 0;
     jobq__pgsql_restart_deadline(store);
-    store->listening = jobq__pgsql_command(store, SQL_LISTEN) == 0;
-    return store->listening ? 0 : jobq__error_code();
+    rc = jobq__pgsql_command(store, is_needed ? SQL_LISTEN : SQL_UNLISTEN);
+    if (rc < 0)
+        return rc;
+    store->listening = is_needed;
+    store->registered_us = jobq__clock_mono_us(); /* check again for pushes that it has missed */
+    return 0;
 }
 
 /* Returns whether this wait is for the queue or job that a notification names. */
@@ -116,8 +125,25 @@ static int wait_for_descriptors(const pgsql_store *store, const pgsql_wait *wait
     return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
 }
 
+/* Every listener knows when the next delayed job or round is due, but one is enough for it. The
+ * others check later, each after the one before it, and normally find that it has been done. */
+static void schedule_check_in_turn(const pgsql_store *store, pgsql_timers *timers, int64_t at_us)
+{
+    timers->next_check_us = jobq__min(timers->next_check_us,
+                                      at_us + store->listener_position * PG_DELAY_PER_POSITION_US);
+}
+
+void jobq__pgsql_defer_due_time(const pgsql_store *store, pgsql_timers *timers)
+{
+    if (store->listener_position == 0 || timers->due_us == INT64_MAX)
+        return;
+    if (store->listening)
+        schedule_check_in_turn(store, timers, timers->due_us);
+    timers->due_us = INT64_MAX;
+}
+
 /* Sleeps until the next event or timer. Returns a PG_SLEEP_ value or an error. */
-static int sleep_once(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers)
+static int sleep_once(pgsql_store *store, const pgsql_wait *wait, pgsql_timers *timers)
 {
     struct pollfd fds[FD_COUNT] = {{0}};
     /* Notifications that arrived along with a result do not make the socket readable. */
@@ -141,17 +167,20 @@ static int sleep_once(pgsql_store *store, const pgsql_wait *wait, const pgsql_ti
         return PG_SLEEP_JOBS;
     if (seen.control_changed && wait->params->control_version) /* NULL = not interested */
         return PG_SLEEP_CONTROL;
-    if (seen.due_earlier || now_us >= timers->next_check_us)
+    if (seen.due_earlier)
+        schedule_check_in_turn(store, timers, now_us);
+    if (now_us >= timers->next_check_us)
         return PG_SLEEP_CHECK;
     return now_us >= timers->timeout_at_us ? PG_SLEEP_TIMEOUT : PG_SLEEP_AGAIN;
 }
 
 int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_timers *timers)
 {
+    pgsql_timers current = *timers;
     int result;
 
     do
-        result = sleep_once(store, wait, timers);
+        result = sleep_once(store, wait, &current);
     while (result == PG_SLEEP_AGAIN);
     return result;
 }

@@ -3,58 +3,45 @@
  * Lets one of many idle workers fetch a new job, and another take over if that one is dead or busy.
  *
  * NOTIFY reaches every idle worker, or "listener". To keep them from all fetching, a push chooses
- * one by its listener key, and sends a "wakeup": "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE". The
+ * one by its listener key, and sends a "wakeup": "CHOSEN_KEY TRANSACTION QUEUE". The
  * transaction id only tells wakeups apart. With the listeners 7, 8 and 9:
  *
- * 1. Each receives "7 5012 3 mail", and keeps it in store->wakeups with a timer. The timer of 7 is
- *    due at once. The others are random, say 24 ms for 8 and 31 ms for 9.
+ * 1. Each receives "7 5012 mail", and keeps it in store->wakeups with a timer. The timer of 7 is
+ *    due at once. The others follow in the order of their keys: 8 after 45 ms, 9 after 70 ms.
  * 2. Listener 7 fetches. That call broadcasts the same payload as an acknowledgement.
  * 3. Listeners 8 and 9 receive the acknowledgement, and cancel their timers.
  *
- * If 7 does not react, 8 fetches and acknowledges after 24 ms.
+ * If 7 does not react, 8 fetches and acknowledges after 45 ms.
  */
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/wait.h"
 #include "util/clock.h"
-#include "util/rng.h"
 
-/* The timers are spread more widely among more listeners, up to 270 ms in total. */
-enum { MIN_DELAY_US = 20000, SPREAD_PER_LISTENER_US = 5000, MAX_SPREAD_LISTENERS = 50 };
-enum { FIELD_LISTENER_COUNT = 2, FIELD_QUEUE = 3 };
-
-/* Returns the rest of the payload from the given field on. Fields count from 0. */
-static const char *find_field(const char *payload, int index)
-{
-    for (; index > 0 && *payload; payload++)
-        if (*payload == ' ')
-            index--;
-    return payload;
-}
+enum { MIN_DELAY_US = 20000 };
 
 const char *jobq__pgsql_wakeup_queue(const char *payload)
 {
-    return find_field(payload, FIELD_QUEUE);
+    for (int fields_before = 2; fields_before > 0 && *payload; payload++)
+        if (*payload == ' ')
+            fields_before--;
+    return payload;
 }
 
 /* Starts the timer of a received wakeup. For the chosen listener it is due at once. Returns false
  * if the wakeup cannot be stored, in which case the caller must fetch now. */
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 {
-    unsigned long listeners = strtoul(find_field(payload, FIELD_LISTENER_COUNT), NULL, 10);
     pgsql_wakeup *wakeup;
 
     if (store->wakeup_count == PG_MAX_WAKEUPS || strlen(payload) >= sizeof(wakeup->payload))
         return false;
-    if (listeners > MAX_SPREAD_LISTENERS)
-        listeners = MAX_SPREAD_LISTENERS;
     wakeup = &store->wakeups[store->wakeup_count++];
     memcpy(wakeup->payload, payload, strlen(payload) + 1);
     wakeup->due_us = jobq__clock_mono_us();
     if (strtoll(payload, NULL, 10) != store->listener_key)
-        wakeup->due_us +=
-            MIN_DELAY_US + (int64_t)(jobq__rng_unit() * (double)listeners * SPREAD_PER_LISTENER_US);
+        wakeup->due_us += MIN_DELAY_US + store->listener_position * PG_DELAY_PER_POSITION_US;
     return true;
 }
 

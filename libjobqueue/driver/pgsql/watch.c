@@ -12,7 +12,7 @@ enum { WATCH_TTL_MS = 600000 }; /* a registration is renewed after half of this 
 
 bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch)
 {
-    return watch && store->listening &&
+    return watch && !store->pooled &&
            (store->watch_hash != watch->hash || jobq__clock_mono_us() >= store->watch_renew_us);
 }
 

@@ -263,7 +263,9 @@ BEGIN
     -- 5. Update the worker's registration for notifications.
     IF deregister THEN
         DELETE FROM @.listener AS listener WHERE listener.key = listener_key;
-    ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
+    ELSIF listener_key IS NOT NULL
+        AND (reserved_seqs <> '{}' OR settlement_count > 0 OR wakeups <> '{}')
+    THEN
         -- Pushes prefer to wake a worker that is not busy.
         UPDATE @.listener AS listener
         SET busy = (reserved_seqs <> '{}')

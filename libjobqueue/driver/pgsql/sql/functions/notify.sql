@@ -33,13 +33,14 @@ CREATE OR REPLACE FUNCTION @.notify_queue(
 DECLARE
     max_wakeups CONSTANT int := 12;
     -- The keys of the queue's listeners, in the order in which to wake them. `busy` ones go last:
-    -- their last fetch returned jobs, or they have missed a wakeup.
+    -- their last fetch returned jobs, or they have missed a wakeup. The order is fixed, because
+    -- each worker that gets jobs also writes metrics.
     listeners bigint[] := ARRAY(
         SELECT listener.key
         FROM @.listener AS listener
         WHERE listener.queue = queue_name
             AND listener.expires_at > now_ms
-        ORDER BY listener.busy, random()
+        ORDER BY listener.busy, listener.key
     );
 BEGIN
     -- A negative key belongs to a worker with many queues, which stays registered while it is not
@@ -64,10 +65,10 @@ BEGIN
             PERFORM @.notify({NOTIFY_DELAYED} || queue_name);
         END IF;
     ELSIF job_count < least(cardinality(listeners), max_wakeups) THEN
-        -- A wakeup is the text "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE" (wakeup.c).
+        -- A wakeup is the text "CHOSEN_KEY TRANSACTION QUEUE" (wakeup.c).
         FOR i IN 1 .. job_count LOOP
-            PERFORM @.notify({NOTIFY_WAKEUP} || concat_ws(
-                ' ', listeners[i], txid_current(), cardinality(listeners), queue_name));
+            PERFORM @.notify(
+                {NOTIFY_WAKEUP} || concat_ws(' ', listeners[i], txid_current(), queue_name));
         END LOOP;
     ELSE
         PERFORM @.notify({NOTIFY_READY} || queue_name);

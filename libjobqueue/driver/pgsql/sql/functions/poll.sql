@@ -6,7 +6,7 @@
 -- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
 -- {LIVE} job is neither done nor dead.
 
--- Checks the queues for work. Unless listener_key is NULL, it also registers the caller in the
+-- Checks the queues for work. Unless listener_ttl is NULL, it also registers the caller in the
 -- table `listener` for listener_ttl milliseconds, so that pushes to these queues notify it.
 --
 -- The epochs and marks say where the worker's last scans ended (scan_start.sql). scan_modes is
@@ -18,17 +18,19 @@
 -- - control_version: a counter of pauses, restarts and cancel requests.
 -- - round_at: when a worker must next wake up for a "round" in one of the queues, or NULL. A round
 --   is a run of the coordinator, the code that applies limits and advances chains and batches.
+-- - listener_position: how many idle listeners are woken before the caller, in the queue in which
+--   they are fewest.
 CREATE OR REPLACE FUNCTION @.poll(
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     listener_key bigint, listener_ttl bigint, due_mark bigint,
     OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint,
-    OUT control_version bigint, OUT round_at bigint
+    OUT control_version bigint, OUT round_at bigint, OUT listener_position bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     started timestamptz := clock_timestamp();
 BEGIN
     now_ms := @.now_ms();
-    IF listener_key IS NOT NULL THEN
+    IF listener_ttl IS NOT NULL THEN
         SET LOCAL synchronous_commit = off;
         DELETE FROM @.listener AS listener WHERE listener.key = listener_key;
         INSERT INTO @.listener (key, expires_at, queue)
@@ -39,6 +41,17 @@ BEGIN
         FROM unnest(queues) AS queue_name
         ON CONFLICT DO NOTHING;
     END IF;
+
+    SELECT min((
+        SELECT count(*)
+        FROM @.listener AS listener
+        WHERE listener.queue = queue_name
+            AND listener.key BETWEEN 0 AND listener_key - 1
+            AND listener.expires_at > now_ms
+            AND NOT listener.busy
+    ))
+    INTO listener_position
+    FROM unnest(queues) AS queue_name;
 
     ready := false;
     FOR i IN 1 .. cardinality(queues) LOOP

@@ -48,5 +48,5 @@ BEGIN
                 AND queue = CASE WHEN given_key < 0 THEN '' ELSE queue_name END
             OFFSET 0
         ) waiting
-        ORDER BY waiting.busy, random());
+        ORDER BY waiting.busy, waiting.key);
 END $$;

@@ -37,3 +37,6 @@ COMMIT;
 
 -- name: listen
 LISTEN "{CHANNEL}";
+
+-- name: unlisten
+UNLISTEN "{CHANNEL}";
