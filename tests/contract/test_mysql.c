@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on MariaDB or MySQL, and tests connecting, the schema, the view
- * and the storage of strings.
+ * Runs the driver contract suite on MariaDB or MySQL, and tests connecting, the schema and the
+ * storage of strings.
  */
 #include "contract/coordination.h"
 #include "contract/mysql_fixture.h"
@@ -393,23 +393,6 @@ static void test_truncated_tables(void **state)
     assert_int_equal(restart.generation, 1);
 }
 
-/* The driver keeps the view jobqueue_jobs only if the user has the SHOW VIEW privilege. Without
- * that privilege, the view would make the user's mysqldump backups fail. */
-static void test_view_needs_show_view(void **state)
-{
-    static const char views[] =
-        "SELECT COUNT(*) FROM information_schema.views WHERE table_schema=DATABASE()";
-
-    (void)state;
-    connect_with_privileges("SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW");
-    push_job("a", "q");
-    assert_int_equal(query_int(views), 0);
-    query_int("GRANT SHOW VIEW ON * TO limited_user@'%'");
-    jobq__store_disconnect(store);
-    assert_ok(jobq__store_schema(store));
-    assert_int_equal(query_int(views), 1);
-}
-
 /* Stores in two databases on the same server are independent. */
 static void test_databases_are_independent(void **state)
 {
@@ -429,56 +412,8 @@ static void test_databases_are_independent(void **state)
     execute("DROP DATABASE neighbor");
 }
 
-/* ---- the jobqueue_jobs view ------------------------------------------------------------------ */
-
-static int64_t count_view_rows(const char *where)
-{
-    char sql[500];
-
-    snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM jobqueue_jobs WHERE %s", where);
-    return query_int(sql);
-}
-
-/* rule N6: the view shows jobs in every state, with readable columns. */
-static void test_view_shows_jobs_in_every_state(void **state)
-{
-    jobq_push json = job_item("json", "mail");
-
-    (void)state;
-    json.body = TEXT("{\"a\":\"\xf0\x9f\x98\x80\"}");
-    json.unique = TEXT("key");
-    store_one_of_each(&json);
-    assert_int_equal(count_view_rows("id='json' AND state='ready' AND queue='mail' AND "
-                                     "JSON_VALUE(payload, '$.a')='\xf0\x9f\x98\x80' AND "
-                                     "enqueued_at > UTC_TIMESTAMP() - INTERVAL 1 MINUTE AND "
-                                     "enqueued_at < UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
-                     1);
-    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='A26869' AND "
-                                     "available_at > UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
-                     1);
-    assert_int_equal(
-        count_view_rows("state='reserved' AND reserved_by='worker-1' AND deliveries=1"), 1);
-    assert_int_equal(
-        count_view_rows("state='dead' AND reason='attempts_exhausted' AND died_at IS NOT NULL"), 1);
-    assert_int_equal(count_view_rows("queue='Mail'"), 0);
-}
-
-/* rule N6: the view shows the reasons of dead jobs by name. */
-static void test_reasons_in_the_view(void **state)
-{
-    (void)state;
-    expect_reason_names(count_view_rows);
-}
-
-static void test_lanes_in_the_view(void **state)
-{
-    (void)state;
-    expect_view_hides_lanes(count_view_rows);
-}
-
-/* rules N6, F6: the view omits internal queues, even those with the longest possible name. An
- * internal queue holds the failure callbacks of a queue, and its name starts with byte 1. */
-static void test_view_omits_internal_queues(void **state)
+/* rule F6: the name of the internal queue for failure hooks is one byte longer than its queue's. */
+static void test_longest_internal_queue_name(void **state)
 {
     char name[129 + 1] = {0};
     jobq_push item;
@@ -489,8 +424,6 @@ static void test_view_omits_internal_queues(void **state)
     item = job_item("hook", name);
     assert_int_equal(push_item(&item), 0);
     push_job("a", name + 1);
-    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_jobs"), 1);
-    assert_int_equal(count_view_rows("id='a'"), 1);
     assert_int_equal(count_jobs(name + 1).ready, 1);
     reserve_one("w", name, "hook");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -639,12 +572,8 @@ int main(void)
         cmocka_unit_test(test_interrupted_migration_is_rerun),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_tables),
-        cmocka_unit_test(test_view_needs_show_view),
         cmocka_unit_test(test_databases_are_independent),
-        cmocka_unit_test(test_view_shows_jobs_in_every_state),
-        cmocka_unit_test(test_reasons_in_the_view),
-        cmocka_unit_test(test_lanes_in_the_view),
-        cmocka_unit_test(test_view_omits_internal_queues),
+        cmocka_unit_test(test_longest_internal_queue_name),
         cmocka_unit_test(test_strings_compare_bytewise),
         cmocka_unit_test(test_bodies_of_boundary_sizes_stay_intact),
         cmocka_unit_test(test_oversized_job_is_rejected),

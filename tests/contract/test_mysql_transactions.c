@@ -251,7 +251,7 @@ static void test_missing_routine_privilege(void **state)
     (void)state;
     execute("CREATE USER limited_user@'%'");
     execute("CREATE DATABASE plain");
-    execute("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, CREATE VIEW "
+    execute("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP "
             "ON plain.* TO limited_user@'%'");
     restricted = open_other("limited_user", "plain", "");
     assert_ok(jobq__store_push(restricted, &item, 1));

@@ -25,10 +25,7 @@ use JobQueue\Laravel\Fallback\Fallback;
  */
 final class SchemaCommands
 {
-    /** The DEFINER clause of jobqueue's view in the output of mysqldump. */
-    private const VIEW_DEFINER = '/DEFINER=\S+ (?=SQL SECURITY INVOKER \*\/\n.* VIEW [`"]jobqueue_jobs[`"])/';
-
-    /** A whole function or procedure of jobqueue in that output. */
+    /** A whole function or procedure of jobqueue in the output of mysqldump. */
     private const ROUTINE = '/^DELIMITER ;;\nCREATE DEFINER=\S+ (FUNCTION|PROCEDURE) [`"]jobqueue_.*?^DELIMITER ;\n/ms';
 
     public function __construct(private readonly Application $app, private readonly Store $store) {}
@@ -124,13 +121,13 @@ final class SchemaCommands
 
     /**
      * Only an administrator can load a MySQL dump that names another user as a definer or, with binary logging, that
-     * creates a function. This removes the view's definer and the routines, which migrate() creates again.
+     * creates a function. Laravel dumps with --routines, so this removes ours, which migrate() creates again.
      */
     private function makeDumpPortable(Events\SchemaDumped $event): void
     {
         if ($event->connection instanceof MySqlConnection) {
             $dump = file_get_contents($event->path);
-            file_put_contents($event->path, preg_replace([self::VIEW_DEFINER, self::ROUTINE], '', $dump) ?? $dump);
+            file_put_contents($event->path, preg_replace(self::ROUTINE, '', $dump) ?? $dump);
         }
     }
 }

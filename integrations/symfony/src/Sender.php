@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use Doctrine\DBAL\Platforms\AbstractMySQLPlatform;
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\OpenTelemetry\TracedQueue;
@@ -25,6 +26,15 @@ use Symfony\Component\Messenger\Exception\TransportException;
  */
 final class Sender
 {
+    /** MySQL has no view jobqueue_jobs. The states are ready (0 and 1), blocked (6) and delayed (2). */
+    private const MYSQL_COUNT = <<<'SQL'
+    SELECT COUNT(*) FROM jobqueue_job
+    WHERE queue = ? AND (
+        state_or_worker IN (0, 1, 6)
+        OR state_or_worker = 2 AND available_at <= TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) / 1000
+    )
+    SQL;
+
     /** Numbers the writes for undoOnRollback(). It is static because several transports can share a store in memory. */
     private static int $lastLabel = 0;
 
@@ -115,15 +125,15 @@ final class Sender
         if (!$db || !StoreConnections::inTransaction($db)) {
             return null;
         }
-        $relation =
-            ($db->getDatabasePlatform() instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '') . 'jobqueue_jobs';
+        $platform = $db->getDatabasePlatform();
+        $schema = $platform instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '';
         // A blocked job is due, but has to wait, for example for a concurrency limit.
+        $sql =
+            $platform instanceof AbstractMySQLPlatform
+                ? self::MYSQL_COUNT
+                : "SELECT COUNT(*) FROM {$schema}jobqueue_jobs WHERE queue = ? AND state IN ('ready', 'blocked')";
         /** @var list<array{int|numeric-string}> $rows */
-        $rows = StoreConnections::query(
-            $db,
-            "SELECT COUNT(*) FROM $relation WHERE queue = ? AND state IN ('ready', 'blocked')",
-            [$queue],
-        );
+        $rows = StoreConnections::query($db, $sql, [$queue]);
 
         return (int) $rows[0][0];
     }

@@ -3,6 +3,9 @@
  * Creates, migrates and repairs the schema, under a named lock per database. DDL is not
  * transactional, so every step is repeatable and the version is written last. The version is a
  * table comment, because a row would not survive TRUNCATE or a schema-only dump.
+ *
+ * There is no view or trigger. A plain dump would name its definer, and other users could not load
+ * that dump.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -20,9 +23,6 @@ static const char schema_sql[] =
 #include "driver/mysql/sql/schema/job.sql.inc"
 #include "driver/mysql/sql/schema/job_data.sql.inc"
 #include "driver/mysql/sql/schema/workers.sql.inc"
-    ;
-static const char view_sql[] =
-#include "driver/mysql/sql/views.sql.inc"
     ;
 
 /* The stored routines with which an application pushes or completes a job in its own transaction.
@@ -50,8 +50,7 @@ static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push
                                          done_sql};
 enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
-/* Each migration upgrades the schema by one version. Missing routines and a missing view are
- * created afterwards. */
+/* Each migration upgrades the schema by one version. Missing routines are created afterwards. */
 static const char *const migrations[] = {schema_sql};
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
@@ -133,16 +132,15 @@ int jobq__mysql_has_procedures(mysql_store *store)
     return rc ? rc : count >= PROCEDURE_COUNT;
 }
 
-/* ---- optional objects ------------------------------------------------------------------------ */
+/* ---- routines -------------------------------------------------------------------------------- */
 
-/* The store works without the view and the routines, so a missing privilege is not an error.
- * Neither is a routine that exists already. */
+/* The store works without the routines, so a missing privilege is not an error. Neither is a
+ * routine that exists already. */
 static int execute_if_permitted(mysql_store *store, const char *sql)
 {
     const int rc = jobq__mysql_query(store, sql);
 
     if (rc < 0 && (jobq__mysql_last_error_is(MYSQL_DATABASE_DENIED) ||
-                   jobq__mysql_last_error_is(MYSQL_TABLE_DENIED) ||
                    jobq__mysql_last_error_is(MYSQL_FUNCTION_NEEDS_SUPER) ||
                    jobq__mysql_last_error_is(MYSQL_ROUTINE_EXISTS))) {
         jobq__error_clear();
@@ -167,34 +165,6 @@ static int create_routines(mysql_store *store)
     for (size_t i = 0; i < PROCEDURE_COUNT && rc == 0; i++)
         rc = execute_if_permitted(store, procedures[i]);
     return rc;
-}
-
-/* A view that the user has no privilege to inspect (SHOW VIEW) would make that user's dumps of the
- * database fail. */
-static int drop_view_unless_inspectable(mysql_store *store)
-{
-    const int exists = table_exists(store, "jobqueue_jobs");
-    int rc;
-
-    if (exists <= 0)
-        return exists;
-    rc = jobq__mysql_query_ints(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
-    if (rc == 0 || !jobq__mysql_last_error_is(MYSQL_TABLE_DENIED))
-        return rc;
-    jobq__error_clear();
-    return execute_if_permitted(store, "DROP VIEW jobqueue_jobs");
-}
-
-/* Creates the view for ad hoc queries, unless it exists. */
-static int create_view(mysql_store *store)
-{
-    const int exists = table_exists(store, "jobqueue_jobs");
-    int rc;
-
-    if (exists != 0)
-        return exists < 0 ? exists : 0;
-    rc = execute_if_permitted(store, view_sql);
-    return rc ? rc : drop_view_unless_inspectable(store);
 }
 
 /* ---- migration ------------------------------------------------------------------------------- */
@@ -245,7 +215,6 @@ static int migrate_all(mysql_store *store)
     char sql[sizeof(SQL_SCHEMA_VERSION_SET) + 32];
     int rc = migrate_tables(store);
 
-    rc = rc ? rc : create_view(store);
     rc = rc ? rc : create_routines(store);
     if (rc < 0 || store->schema.version == JOBQ__SCHEMA_VERSION)
         return rc;
@@ -296,7 +265,7 @@ static int migrate(mysql_store *store, void *unused)
     if (state < 0)
         return state;
     /* The automatic migration at a store's first use stops here if the schema is usable. An
-     * explicit one continues, in order to recreate missing tables, routines and the view. */
+     * explicit one continues, in order to recreate missing tables and routines. */
     if (state != JOBQ__SCHEMA_OUTDATED && is_automatic)
         return 0;
     return change_schema(store, migrate_all);

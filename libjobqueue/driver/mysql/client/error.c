@@ -30,7 +30,7 @@ typedef struct {
 
 static const char grant_hint[] =
     "grant the user SELECT, INSERT, UPDATE, DELETE, EXECUTE on the database, and for `jobqueue "
-    "migrate` also CREATE, ALTER, INDEX, DROP, CREATE/SHOW VIEW, CREATE/ALTER ROUTINE";
+    "migrate` also CREATE, ALTER, INDEX, DROP, CREATE/ALTER ROUTINE";
 
 static const error_mapping error_map[] = {
     /* configuration errors */
