@@ -2,14 +2,17 @@
 """The backup and restore procedures in doc/operations, run with each store's own tools."""
 from __future__ import annotations
 
+import secrets
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from clients import open_database
 from conftest import wait_for
 from stores import STORES, fresh_store, private_server, server_command
 
@@ -41,7 +44,7 @@ def back_up_postgres(dsn: str, backup: Path) -> Restore:
 def back_up_mariadb(dsn: str, backup: Path) -> Restore:
     url = urlsplit(dsn)
     server = ["--no-defaults", "-h", url.hostname, "-P", url.port, "-u", url.username]
-    options = ["--single-transaction", "--routines", "--no-tablespaces", "--hex-blob"]
+    options = ["--single-transaction", "--no-tablespaces", "--hex-blob"]
     backup.write_bytes(run("mariadb-dump", *server, *options, url.path[1:]))
     return lambda: run("mariadb", *server, url.path[1:], input=backup.read_bytes())
 
@@ -140,3 +143,40 @@ def test_a_restored_store_continues_from_the_backup(store: str, dsn: str, tmp_pa
         drain(queue, ran, ["default", "other"])
         assert sorted(ran) == ["blocked", "new", "ready", "second"]
         assert [(info.id, info.state) for info in queue.flows()] == [(flow, "done")]
+
+
+def copy_mariadb(dsn: str, name: str) -> str:
+    url = urlsplit(dsn)
+    server = ["--no-defaults", "-h", url.hostname, "-P", url.port]
+    setup = f"CREATE DATABASE {name}; CREATE USER {name}; GRANT ALL ON {name}.* TO {name}"
+    run("mariadb", *server, "-u", url.username, "-e", setup)
+    dump = run("mariadb-dump", *server, "-u", url.username, url.path[1:])
+    run("mariadb", *server, "-u", name, name, input=dump)
+    return f"mysql://{name}@{url.hostname}:{url.port}/{name}"
+
+
+def copy_postgres(dsn: str, name: str) -> str:
+    url = urlsplit(dsn)
+    source = dsn.partition("?")[0]
+    target = f"postgresql://{name}@{url.hostname}:{url.port}/{name}"
+    run("psql", source, "-c", f"CREATE USER {name}", "-c", f"CREATE DATABASE {name} OWNER {name}")
+    dump = run("pg_dump", "--no-owner", "--schema", parse_qs(url.query)["schema"][0], source)
+    run("psql", "--set=ON_ERROR_STOP=1", target, input=dump)
+    return f"{target}?{url.query}"
+
+
+@pytest.mark.parametrize("store", ["postgres", "mariadb"])
+def test_a_plain_dump_works_in_the_database_of_another_user(store: str, dsn: str) -> None:
+    with Queue(dsn) as queue:
+        queue.push("note", "dumped")
+
+    copy = globals()[f"copy_{store}"](dsn, "staging" + secrets.token_hex(4))
+
+    ran: list[str] = []
+    with Queue(copy) as queue, closing(open_database(copy).connection) as connection:
+        queue.using(connection).push("note", "in a transaction")
+        queue.using(connection).push("note", "grouped", group="tenant")
+        connection.commit()
+        queue.push("note", "direct")
+        drain(queue, ran, ["default"])
+    assert sorted(ran) == ["direct", "dumped", "grouped", "in a transaction"]
