@@ -64,9 +64,10 @@ const jobq__option jobq__options[] = {
      .description = "default queue for pushing and processing jobs"},
     {"max_payload", JOBQ__TYPE_BYTES, C, ADVANCED, FIELD(max_payload), RANGE(1, 67108864),
      .default_value = "1048576", .description = "maximum payload size in bytes"},
-    {"history_size", JOBQ__TYPE_MEGABYTES, C, ADVANCED, FIELD(history_mb), RANGE_0(0, 256, "none"),
-     .default_value = "8",
-     .description = "size of each queue's history of done jobs; the workers' value applies"},
+    {"history_size", JOBQ__TYPE_MEGABYTES, C, ADVANCED, FIELD(history_mb), RANGE_0(0, 1024, "none"),
+     .default_value = "32",
+     .description = "size of the store's history of done jobs, at most a tenth of Redis's "
+                    "maxmemory; the workers' value applies"},
     {"migrate", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(migrate), FORMAT("true or false"),
      .default_value = "true", .description = "create or upgrade the schema on first use"},
     {"persistent", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(persistent), FORMAT("true or false"),

@@ -15,7 +15,7 @@
  * All workers write to the same entries. The store adds their sums and keeps the greatest peak, so
  * each worker sends only what it has counted since its last flush. A flush does this:
  *
- * 1. It writes the entries.
+ * 1. It writes the entries, and keeps the history within its budget (history_budget.h).
  * 2. Now and then it "trims" a queue, which keeps the newest MAX_NAME_ENTRIES of NAME and of USAGE.
  *    The store counts entries by their `weight`, which is 1 for those written here.
  * 3. Once per period it "expires" other kinds, which deletes by age in all queues.
@@ -241,10 +241,13 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
     if (!queue)
         return;
     activity->last_attempt_ms = attempt->ended_at_ms;
+    activity->history_budget.history_mb = attempt->history_mb;
     queue->attempts_until_first_trim--;
     count_attempt(queue, attempt, is_done, is_failure);
     if (is_done)
-        jobq__history_add(&queue->history, attempt, &activity->scratch);
+        jobq__history_add(&queue->history, attempt,
+                          jobq__history_budget_bytes(&activity->history_budget),
+                          &activity->scratch);
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
@@ -268,10 +271,9 @@ static void collect_counts(const jobq_activity *entry, int64_t *entries_until_tr
     (*entries_until_trim)--;
 }
 
-/* Appends the queue's unwritten entries, which borrow its memory, to the array in `out`. */
-static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
+/* Appends the queue's entries per name, which borrow its memory, to the array in `out`. */
+static void collect_names(jobq__queue_activity *queue, jobq__buf *out)
 {
-    jobq__history_collect(&queue->history, queue->name, out);
     for (size_t i = 0; i < queue->name_count; i++) {
         const name_entries *entries = &queue->names[i];
 
@@ -301,11 +303,9 @@ static int trim_if_due(jobq__store *store, jobq_slice queue, uint8_t kind,
 
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
 {
-    int rc = jobq__history_trim(&queue->history, store, queue->name, now_ms);
-
-    if (rc == 0)
-        rc = trim_if_due(store, queue->name, JOBQ__ACTIVITY_NAME, &queue->name_entries_until_trim,
+    int rc = trim_if_due(store, queue->name, JOBQ__ACTIVITY_NAME, &queue->name_entries_until_trim,
                          now_ms);
+
     if (rc == 0)
         rc = trim_if_due(store, queue->name, JOBQ__ACTIVITY_USAGE, &queue->usage_entries_until_trim,
                          now_ms);
@@ -350,16 +350,35 @@ static void reset_queues(jobq__activity *activity)
     activity->count = kept;
 }
 
+static int write_entries(jobq__activity *activity, jobq__store *store)
+{
+    /* This is up to date, because metrics.c has just written the metrics. */
+    const bool has_room = !jobq__store_was_full(store);
+    jobq__buf entries = {0};
+    int64_t history_bytes = 0;
+    int rc;
+
+    if (activity->last_attempt_ms == 0) /* no job has ended, so the budget is not set either */
+        return 0;
+    for (size_t i = 0; i < activity->count; i++) {
+        jobq__queue_activity *queue = activity->queues[i];
+
+        collect_names(queue, &entries);
+        if (has_room)
+            history_bytes += jobq__history_collect(&queue->history, queue->name, &entries);
+    }
+    rc = jobq__activity_write(store, &entries);
+    if (rc < 0)
+        return rc;
+    return jobq__history_budget_enforce(&activity->history_budget, store, history_bytes,
+                                        activity->last_attempt_ms);
+}
+
 int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
 {
     static const uint8_t expiring_kinds[] = {JOBQ_ACTIVITY_METRICS, JOBQ__ACTIVITY_RECENT,
                                              JOBQ__ACTIVITY_TOTALS, JOBQ__ACTIVITY_FAILURE};
-    jobq__buf entries = {0};
-    int rc;
-
-    for (size_t i = 0; i < activity->count; i++)
-        collect_entries(activity->queues[i], &entries);
-    rc = jobq__activity_write(store, &entries);
+    int rc = write_entries(activity, store);
 
     for (size_t i = 0; i < activity->count && rc == 0; i++)
         if (activity->queues[i]->attempts_until_first_trim <= 0)

@@ -11,6 +11,7 @@
 #define JOBQ_CORE_ACTIVITY_H
 
 #include "core/history.h"
+#include "core/history_budget.h"
 
 /* The buffered statistics of one queue. */
 typedef struct jobq__queue_activity jobq__queue_activity;
@@ -28,6 +29,7 @@ typedef struct {
      * it to limit how much sampling it does at a time. */
     int64_t sample_steps;
 
+    jobq__history_budget history_budget;
     /* Temporary memory for building the entry of a recently completed job. */
     jobq__summary_scratch scratch;
 } jobq__activity;

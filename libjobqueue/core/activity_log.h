@@ -60,7 +60,7 @@ enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
 /* Likewise for JOBQ__ACTIVITY_USAGE: the number of measured attempts, and their CPU time. */
 enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
 /* Likewise for JOBQ__ACTIVITY_RECENT and JOBQ__ACTIVITY_TOTALS: the completed jobs that were added
- * and the size of their summaries, and how much of each has been removed since. */
+ * and (only in the totals) their size, and how much of each has been removed since. */
 enum { JOBQ__SUM_JOBS, JOBQ__SUM_BYTES, JOBQ__SUM_REMOVED_JOBS, JOBQ__SUM_REMOVED_BYTES };
 
 /* Not every minute has a JOBQ__ACTIVITY_BACKLOG entry. Readers fill a gap of up to this many

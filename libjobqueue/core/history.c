@@ -50,7 +50,7 @@ static void defer_oldest_millisecond(jobq__history_reader *reader)
 }
 
 /* Reads the next chunks, until their weights add up to `weight`. A chunk's weight is its size in
- * units of JOBQ__CHUNK_ROW_BYTES. */
+ * units of JOBQ__BYTES_PER_WEIGHT. */
 static int read_page(jobq__history_reader *reader, int64_t weight)
 {
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -81,7 +81,7 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
 /* Puts the next page of chunks, newest first, into reader->chunks. */
 int jobq__history_read(jobq__history_reader *reader)
 {
-    int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / JOBQ__CHUNK_ROW_BYTES;
+    int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / JOBQ__BYTES_PER_WEIGHT;
     int rc = 0;
 
     /* If all chunks of a page have the same time, it comes back empty. Try a larger one then. */
@@ -95,15 +95,15 @@ int jobq__history_read(jobq__history_reader *reader)
 static int replace_chunk(jobq__arena *arena, const jobq_activity *chunk, const jobq__buf *kept,
                          int64_t deleted, jobq__buf *writes)
 {
-    enum { CHUNK, TOTALS };
-    jobq_activity entries[] = {*chunk, jobq__history_totals_deleted(chunk, deleted)};
+    jobq_activity entry = *chunk;
 
-    entries[CHUNK].data = jobq__arena_slice(arena, kept->p ? kept->p : "", kept->n);
+    entry.data = jobq__arena_slice(arena, kept->p ? kept->p : "", kept->n);
     /* The store adds these sums to the stored ones, so they must contain only the change. */
-    memset(entries[CHUNK].sums, 0, sizeof(entries[CHUNK].sums));
-    entries[CHUNK].sums[JOBQ__SUM_REMOVED_JOBS] = deleted;
-    jobq__buf_add(writes, entries, sizeof(entries));
-    return entries[CHUNK].data.p ? 0 : jobq__error_nomem();
+    memset(entry.sums, 0, sizeof(entry.sums));
+    entry.sums[JOBQ__SUM_REMOVED_JOBS] = deleted;
+    jobq__buf_add(writes, &entry, sizeof(entry));
+    jobq__history_count_deleted(writes, chunk, deleted);
+    return entry.data.p ? 0 : jobq__error_nomem();
 }
 
 static int delete_from_chunk(jobq__arena *arena, const jobq_activity *chunk,

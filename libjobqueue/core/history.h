@@ -2,7 +2,7 @@
  *
  * The history lets operators list completed jobs after the jobs themselves have been deleted. It
  * has a summary of each job: its id, name, times and arguments, but not its payload. The option
- * `history_size` limits its size per queue.
+ * `history_size` limits its size (history_budget.h).
  *
  * Summaries are stored in chunks. A chunk has the jobs that one process has completed within a
  * second, oldest first, and its time is when the last one finished. It is one entry (jobq_activity)
@@ -16,13 +16,7 @@
 #include "core/history_totals.h"
 #include "core/summary.h"
 
-enum {
-    /* The estimated overhead of a chunk's row and indexes. It is also the unit of a chunk's
-     * `weight`, its size as the store sees it: a read or eviction takes entries until their weights
-     * add up to the requested amount. */
-    JOBQ__CHUNK_ROW_BYTES = 128,
-    JOBQ__CHUNK_KEY_BYTES = 7, /* a chunk's label is a random big-endian number, its key */
-};
+enum { JOBQ__CHUNK_KEY_BYTES = 7 }; /* a chunk's label is a random big-endian number, its key */
 
 /* ---- reading --------------------------------------------------------------------------------- */
 

@@ -133,6 +133,10 @@ int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range);
 /* Deletes the entries outside the range. */
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
+/* Whether the latest jobq__store_add_activity found the server out of memory. */
+bool jobq__store_was_full(const jobq__store *store);
+/* Reads the server's memory limit, which is 0 if there is none or it is unknown. */
+int jobq__store_memory_limit(jobq__store *store, int64_t *bytes_out);
 
 /* ---- the application's own statements and transactions --------------------------------------- */
 

@@ -103,7 +103,8 @@ typedef struct jobq_driver {
     int (*capacity)(void *store, jobq_capacity_params *params);
 
     /* --- statistics over time (interface/activity.h), and diagnosis --- */
-    /* The entries are distinct, and sorted by kind, queue, time and label. */
+    /* The entries are distinct, and sorted by kind, queue, time and label. May return
+     * JOBQ_ACTIVITY_STORE_FULL. */
     int (*add_activity)(void *store, const jobq_activity *entries, size_t n);
     int (*read_activity)(void *store, jobq_activity_range *range);
     /* Deletes the queue's entries of the kind that are not in the range, and up to 1000 entries of
@@ -147,6 +148,9 @@ typedef struct jobq_driver {
     int (*deferred_queues)(void *store, jobq_batch *out);
     /* Required if `counts` takes longer the more jobs there are. */
     int (*count_backlog)(void *store, jobq_backlog_page *page);
+    /* For a store in a server's memory: the limit of the server that has the activity log, or 0 if
+     * there is none or it cannot be read. */
+    int (*memory_limit)(void *store, int64_t *bytes_out);
 } jobq_driver;
 
 #endif

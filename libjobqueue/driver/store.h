@@ -15,6 +15,7 @@ struct jobq__store {
     void *handle;            /* the driver's own state; NULL if not open */
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* the automatic migration need not run for this handle */
+    bool was_full;           /* see jobq__store_was_full */
 
     /* The configuration. */
     jobq_driver_config config;

@@ -300,7 +300,26 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
 {
-    return n ? CALL_DRIVER(store, add_activity, entries, n) : 0;
+    int rc;
+
+    if (n == 0)
+        return 0;
+    rc = CALL_DRIVER(store, add_activity, entries, n);
+    store->was_full = rc == JOBQ_ACTIVITY_STORE_FULL;
+    return rc < 0 ? rc : 0;
+}
+
+bool jobq__store_was_full(const jobq__store *store)
+{
+    return store->was_full;
+}
+
+int jobq__store_memory_limit(jobq__store *store, int64_t *bytes_out)
+{
+    if (store->driver->memory_limit)
+        return CALL_DRIVER(store, memory_limit, bytes_out);
+    *bytes_out = 0;
+    return 0;
 }
 
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range)

@@ -231,6 +231,8 @@ static int get_history(jobq__request *request)
     jobq__json_int(json, "jobs", history.jobs);
     jobq__json_int(json, "bytes", history.bytes);
     jobq__json_int(json, "max_bytes", history.max_bytes);
+    jobq__json_string(json, "limited_by",
+                      history.is_limited_by_memory ? "maxmemory" : "history_size");
     jobq__json_time(json, "oldest_at", history.oldest_at_ms);
     jobq__json_time(json, "evicted_until", history.evicted_until_ms);
     jobq__json_string(json, "evicted_queue",

@@ -100,17 +100,17 @@ def run(dsn, *arguments):
     return subprocess.run([PROGRAM, *arguments, f"--dsn={dsn}"], capture_output=True, text=True)
 
 
-def drain(queue, handler=lambda job, payload: None):
+def drain(queue, handler=lambda job, payload: None, queues=("a", "b")):
     worker = Worker(queue, processes=1, output="quiet")
     worker.handle("laravel:Mail", handler)
-    worker.run(["a", "b"], stop_when_empty=True)
+    worker.run(list(queues), stop_when_empty=True)
 
 
-def push_large(queue, count):
+def push_large(queue, count, name="a"):
     """Each summary takes about 2 kB."""
     arguments = {f"text{i}": "x" * 120 for i in range(14)}
     return queue.push_many(
-        [("laravel:Mail", {"n": n % 100, **arguments}, {"queue": "a"}) for n in range(count)]
+        [("laravel:Mail", {"n": n % 100, **arguments}, {"queue": name}) for n in range(count)]
     )
 
 
@@ -136,19 +136,35 @@ def test_a_flood_evicts_only_the_oldest_jobs_of_its_queue(dsn, server):
     quiet = queue.push("laravel:Mail", queue="b")
     ids = []
     for _ in range(2):
-        ids += push_large(queue, 400)
+        ids += push_large(queue, 350)
         drain(queue)
 
     history = api.get("history", queue="a")
     kept = api.job_ids(state="done", queue="a", limit=200)
     assert history["max_bytes"] == 1 << 20
-    assert history["bytes"] == pytest.approx(1 << 20, rel=0.04)
-    assert history["jobs"] == len(kept) and set(ids[400:]) < set(kept)
+    assert 0.87 < history["bytes"] / history["max_bytes"] < 1.02
+    assert history["jobs"] == len(kept) and set(ids[350:]) < set(kept)
     assert history["oldest_at"] == history["evicted_until"]
     assert api.job_ids(state="done", queue="b") == [quiet]
     for command in ("show", ids[0]), ("jobs", "--tag=none"):
         assert 'done jobs of queue "a" up to' in run(dsn, *command).stderr
     assert 'queue "a" reach back only' in run(dsn, "doctor").stdout
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
+def test_the_largest_queue_is_evicted_even_without_a_worker(dsn, server):
+    api = Api(server)
+    queue = Queue(dsn, history_size=1)
+    idle = push_large(queue, 400, "idle")
+    drain(queue, queues=["idle"])
+    busy = push_large(queue, 150)
+    drain(queue)
+
+    kept = set(api.job_ids(state="done", limit=200))
+    assert idle[0] not in kept and {idle[-1], *busy} < kept
+    history = api.get("history")
+    assert (history["max_bytes"], history["evicted_queue"]) == (1 << 20, "idle")
+    assert history["jobs"] == len(kept)
 
 
 def test_history_size_0_keeps_nothing(dsn, queue, server):

@@ -49,8 +49,8 @@ return [
         // ['queue' => 'default', 'name' => App\Jobs\BuildReport::class, 'concurrency' => 2],
     ],
 
-    // Megabytes per queue for the summaries of the last week's completed jobs. 8 holds over 20,000.
-    'history_size' => 8,
+    // Megabytes for the summaries of the last week's completed jobs, in all queues. 32 holds about 50,000 or more.
+    'history_size' => 32,
 
     // How long a completed job is kept in full. With 0, the dashboard still lists the summaries of recent jobs.
     'keep_done' => 0,

@@ -623,17 +623,20 @@ static int check_history(doctor_run *run)
         return 0;
 
     report_finding(run, JOBQ_FINDING_OK, "history", NULL,
-                   "%" PRId64 " done job%s of the last %.1f hours, in %.1f of %.0f MB",
+                   "%" PRId64 " done job%s of the last %.1f hours, in %.1f of %.1f MB%s",
                    history.jobs, jobq__plural(history.jobs),
                    (double)(now_ms - history.oldest_at_ms) / hour_ms,
-                   (double)history.bytes / megabyte, (double)history.max_bytes / megabyte);
+                   (double)history.bytes / megabyte, (double)history.max_bytes / megabyte,
+                   history.is_limited_by_memory ? " (a tenth of maxmemory)" : "");
 
     /* Users expect to find yesterday's jobs, which can be up to 48 hours old. */
     if ((double)(now_ms - history.evicted_until_ms) < 48 * hour_ms)
-        report_finding(
-            run, JOBQ_FINDING_NOTE, "history", "raise the option history_size to keep more",
-            "the done jobs of queue \"%s\" reach back only %.1f hours", history.evicted_queue,
-            (double)(now_ms - history.evicted_until_ms) / hour_ms);
+        report_finding(run, JOBQ_FINDING_NOTE, "history",
+                       history.is_limited_by_memory ? "raise Redis's maxmemory to keep more"
+                                                    : "raise the option history_size to keep more",
+                       "the done jobs of queue \"%s\" reach back only %.1f hours",
+                       history.evicted_queue,
+                       (double)(now_ms - history.evicted_until_ms) / hour_ms);
     return 0;
 }
 

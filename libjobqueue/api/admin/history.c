@@ -46,8 +46,8 @@ int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *histor
     if (rc < 0)
         return rc;
     rc = jobq__history_measure(queue->store, jobq__slice_text(name), now_ms, history_out);
-    /* No queue has stored its size limit yet, so report the one that this client has configured. */
-    if (history_out->queues == 0)
+    /* No worker has stored a budget yet, so report the one that this client has configured. */
+    if (history_out->max_bytes < 0)
         history_out->max_bytes = queue->conf->s.history_mb << 20;
     return jobq__count_if_failed(queue, rc);
 }

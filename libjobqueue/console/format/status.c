@@ -92,8 +92,8 @@ void jobq__note_history_range(jobq__cli *cli, const char *queue)
                          (long long)history.jobs, jobq__plural(history.jobs),
                          jobq__cli_time(cli, history.oldest_at_ms));
     if (history.evicted_until_ms)
-        jobq__cli_notice(cli,
-                         "done jobs of queue \"%s\" up to %s were evicted; "
-                         "raise the option history_size to keep more",
-                         history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
+        jobq__cli_notice(
+            cli, "done jobs of queue \"%s\" up to %s were evicted; raise %s to keep more",
+            history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms),
+            history.is_limited_by_memory ? "Redis's maxmemory" : "the option history_size");
 }

@@ -13,6 +13,8 @@ enum { JOBQ_ACTIVITY_SUMS = 4 };
 /* The only kind that a driver interprets: the operation `queues` lists a queue for as long as the
  * queue has such entries. */
 enum { JOBQ_ACTIVITY_METRICS = 3 };
+/* A result of add_activity: it has stored the entries, but the server is out of memory. */
+enum { JOBQ_ACTIVITY_STORE_FULL = 1 };
 
 /* An entry of the activity log, the time series behind the dashboard (core/activity_log.h). For
  * example, one entry has a queue's backlog in one minute. The kind determines what the numbers

@@ -21,7 +21,8 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
     enum { ARGS_BESIDES_SUMS = 7, ARGS_PER_ENTRY = ARGS_BESIDES_SUMS + JOBQ_ACTIVITY_SUMS };
     rds_store *store = handle;
     rds_conn *conn = &store->conn;
-    const int rc = jobq__redis_begin_operation(store);
+    rds_reply *reply;
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
@@ -38,7 +39,22 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
         jobq__redis_add_int(conn, entry->peak);
         jobq__redis_add_slice(conn, entry->data);
     }
-    return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
+    rc = jobq__redis_call(store, &reply, RDS_NOT_IDEMPOTENT);
+    return rc == 0 && reply->integer ? JOBQ_ACTIVITY_STORE_FULL : rc;
+}
+
+int jobq__redis_memory_limit(void *handle, int64_t *bytes_out)
+{
+    rds_reply *reply;
+    int rc = jobq__redis_begin_operation(handle);
+
+    if (rc < 0)
+        return rc;
+    jobq__redis_begin_script(handle, RDS_SCRIPT_MEMORY_LIMIT, NULL, 0, /* argc */ 0);
+    rc = jobq__redis_call(handle, &reply, RDS_IDEMPOTENT);
+    if (rc == 0)
+        *bytes_out = reply->integer;
+    return rc;
 }
 
 /* Pipelines the script that reads, pops or trims a range. The last argument is the end of the time

@@ -79,7 +79,9 @@ static int check_memory(server_state *server)
                       used >> 20);
     if (used >= max)
         return REPORT(server, PROBLEM, "memory", advice,
-                      "maxmemory is reached (%" PRId64 " MB): pushes fail", max >> 20);
+                      "maxmemory is reached (%" PRId64
+                      " MB): pushes fail, and done jobs are missing from the history",
+                      max >> 20);
     if (used >= max / 100 * MEMORY_WARNING_PERCENT)
         return REPORT(server, NOTE, "memory", advice,
                       "%" PRId64 " of %" PRId64 " MB (maxmemory) are used: pushes will soon fail",

@@ -20,6 +20,7 @@ static const char *const client_options[] = {"db", "wait_replicas", "sentinel_us
         .options = "prefix ca cert key verify connect_timeout", .client_options = client_options, \
         .open = jobq__redis_open, .close = jobq__redis_close, .after_fork = jobq__redis_close,    \
         .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
+        .memory_limit = jobq__redis_memory_limit,                                                 \
         JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, redis)                                       \
     }
 

@@ -34,6 +34,7 @@
 int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
+int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
 /* Runs a statement of the application, but only if the worker still holds the job. */
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 

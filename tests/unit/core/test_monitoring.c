@@ -10,6 +10,7 @@
 
 #include "core/queue.h"
 #include "core/worker_status.h"
+#include "driver/store.h"
 #include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"
@@ -316,7 +317,7 @@ static void flood_keeps_recent_jobs_of_other_queues(void **state)
         }
     }
     assert_ok(jobq_queue_history(queue, "q", &history));
-    assert_in_range(history.bytes, 1000000, 1 << 20);
+    assert_in_range(history.bytes, 920000, (1 << 20) * 9 / 10);
     assert_string_equal(history.evicted_queue, "q");
     expect_recent_count(queue, "q", (size_t)history.jobs);
     expect_recent_count(queue, "quiet", 1);
@@ -324,6 +325,49 @@ static void flood_keeps_recent_jobs_of_other_queues(void **state)
     assert_int_equal(jobq_list_count(list), 1);
     assert_string_equal(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_NAME, NULL), "last");
     jobq_list_free(list);
+}
+
+static const jobq_driver *real_driver;
+static int reads_of_all_queues;
+
+static int count_reads(void *store, jobq_activity_range *range)
+{
+    reads_of_all_queues += !range->queue.p;
+    return real_driver->read_activity(store, range);
+}
+
+/* rule N9: the jobs arrive one at a time, and fill the budget about twice. */
+static void many_workers_and_queues_share_one_budget(void **state)
+{
+    enum { WORKERS = 50, QUEUES = 199, JOBS = 4000, BUDGET = 1 << 20 };
+    static jobq_driver counting;
+    jobq_queue *queue = *state;
+    jobq__activity workers[WORKERS] = {0};
+    jobq__ended_attempt attempt = {.id = {"id", 2}, .name = {"n", 1}, .history_mb = 1};
+    jobq_history history;
+    char name[16];
+
+    real_driver = queue->store->driver;
+    counting = *real_driver;
+    counting.read_activity = count_reads;
+    queue->store->driver = &counting;
+    attempt.worker = jobq__slice_text("a-host-with-a-long-name.example.org:12345:0123456789abcdef");
+    attempt.ended_at_ms = jobq__clock_wall_ms() - JOBS;
+    for (int i = 0; i < JOBS; i++, attempt.ended_at_ms++) {
+        snprintf(name, sizeof(name), "q%d", i % QUEUES);
+        attempt.queue = jobq__slice_text(name);
+        jobq__activity_add(&workers[i % WORKERS], &attempt, true, false);
+        assert_ok(jobq__activity_flush(&workers[i % WORKERS], queue->store));
+    }
+    for (int i = 0; i < WORKERS; i++)
+        jobq__activity_free(&workers[i]);
+
+    /* An eviction frees a tenth of the budget, and reads the totals of eight days. */
+    assert_in_range(reads_of_all_queues, 8, 10 * 8);
+    assert_ok(jobq_queue_history(queue, NULL, &history));
+    assert_int_equal(history.queues, QUEUES);
+    assert_in_range(history.bytes, BUDGET * 89 / 100, BUDGET * 125 / 100);
+    expect_recent_count(queue, NULL, (size_t)history.jobs);
 }
 
 /* A quiet queue needs a row for each job. The long name gives a summary about 240 bytes. */
@@ -414,6 +458,7 @@ int main(void)
         on_both(completed_job_is_listed_without_its_data),
         on_memory(default_history_keeps_20000_jobs_of_two_days),
         on_memory(flood_keeps_recent_jobs_of_other_queues),
+        on_memory(many_workers_and_queues_share_one_budget),
         on_both(metrics_per_name_are_bounded),
         on_both(backlog_is_recorded_once_per_minute),
         on_both(doctor_reports_full_queue),

@@ -11,7 +11,7 @@
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV     for each entry: kind, queue name, time, label, weight, four sums, peak, data
 --
--- Returns nothing.
+-- Returns 1 if the server is at maxmemory, and otherwise 0. The entries are stored in both cases.
 
 --- @include "includes/activity"
 --- @include "includes/base"
@@ -47,6 +47,7 @@ local function retention_of_kind(kind)
     return JOBQ__SUMMARY_RETENTION_MS
 end
 
+local has_room = pcall(fail_at_maxmemory, PREFIX)
 allow_writes_at_maxmemory(PREFIX)
 
 local kind_by_written_key = {}
@@ -69,3 +70,4 @@ end
 for key, kind in pairs(kind_by_written_key) do
     call('PEXPIRE', key, retention_of_kind(kind) + MINUTE_MS)
 end
+return has_room and 0 or 1

@@ -23,10 +23,14 @@ local max_entries = ARGV[5]
 
 local oldest_ids = call('ZRANGE', activity_index_key(kind, name), 0, max_entries - 1)
 local ids = take_up_to_weight(oldest_ids, total_weight)
-local entries = read_activity_entries(kind, ids)
+local entries = {}
+for i, id in ipairs(ids) do
+    local weight, time, _, label = parse_activity_id(id)
+    -- A volatile-* policy may have evicted the values. The caller still needs the weight.
+    local sums, peak = read_activity_value(kind, id)
+    local sum1, sum2, sum3, sum4 = unpack(sums or {0, 0, 0, 0})
+    entries[i] = {name, label, time, weight, sum1, sum2, sum3, sum4, peak or 0, ''}
+end
 
 delete_activity(kind, ids)
-for _, entry in ipairs(entries) do
-    entry[#entry] = '' -- the data is the last value
-end
 return entries

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * What the commands and the dashboard show about recent activity (rule N9 in
- * doc/reference/behaviour.md). The history has a short record of each done job. When a queue's
- * history exceeds the option `history_size`, its oldest records are evicted.
+ * doc/reference/behaviour.md). The history has a short record of each done job. When it exceeds the
+ * option `history_size`, the oldest records of the largest queue are evicted.
  *
  * In these functions, `name` is the name of a queue, or NULL for all. They return 0 or an error
  * code.
@@ -17,7 +17,10 @@ JOBQ_BEGIN_DECLS
 /* How large the history is, and how far back it goes. A time that does not apply is 0. */
 typedef struct {
     int64_t queues, jobs, bytes;
-    int64_t max_bytes;    /* the sum of the `history_size` that each queue's workers last used */
+    /* The budget for all queues that the workers last applied: their `history_size` or, with
+     * `is_limited_by_memory`, a tenth of Redis's maxmemory. */
+    int64_t max_bytes;
+    bool is_limited_by_memory;
     int64_t oldest_at_ms; /* how far back the longest history reaches */
     /* The finish time and the queue of the newest evicted job. Jobs before that time may be
      * missing. */
