@@ -179,13 +179,14 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
 int jobq__pgsql_schema(void *handle)
 {
     pgsql_store *store = handle;
+    const bool was_connected = store->conn != NULL;
     int rc = enter(store, /* may_migrate */ true);
 
     if (rc < 0)
         return rc;
-    if (store->config->migrate)
-        rc = jobq__pgsql_check_schema(store, /* may_migrate */ true);
-    else
+    if (!store->config->migrate)
         rc = jobq__pgsql_migrate(store);
+    else if (was_connected) /* connecting includes this check */
+        rc = jobq__pgsql_check_schema(store, /* may_migrate */ true);
     return jobq__pgsql_leave(store, rc);
 }
