@@ -73,7 +73,7 @@ const jobq__option jobq__options[] = {
     {"persistent", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(persistent), FORMAT("true or false"),
      .default_value = "true",
      .description =
-         "PHP: keep the connection open for later requests and Queue objects of the same process"},
+         "PHP: keep the connection open after its last Queue object, for later requests"},
     {"connect_timeout", JOBQ__TYPE_SECONDS, C, COMMON, FIELD(connect_timeout_ms),
      RANGE(0.001, 3600), .default_value = "5",
      .description = "Redis, PostgreSQL, MariaDB: timeout for establishing a connection"},

@@ -10,6 +10,7 @@
 
 struct jobq__store {
     const jobq_driver *driver;
+    size_t extra_owners; /* beyond the first; each owner calls jobq__store_free */
 
     /* The connection, which is opened on first use (store_connect.c). */
     void *handle;            /* the driver's own state; NULL if not open */
@@ -33,11 +34,13 @@ struct jobq__store {
      * leads to the same one. It stays valid after a disconnect. */
     jobq_database database;
 
-    /* For keeping the connection open between web requests (core/client/persistent.c). */
+    /* For sharing the connection (core/client/persistent.c). The times are monotonic. */
     struct {
-        jobq_slice key;        /* the DSN and options; NULL: the store must not be cached */
-        int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
-        int64_t idle_since_ms; /* monotonic time of caching; 0 once it is used again */
+        jobq_slice key;        /* the DSN and the options in `config` */
+        int64_t opened_ms;     /* when `handle` was opened */
+        int64_t acquired_ms;   /* when a queue handle last took the store from the cache */
+        int64_t idle_since_ms; /* 0 once the connection is used again */
+        bool has_subscribed;   /* to notifications, which would pile up in an idle connection */
     } cache;
 
     /* A caller's data that lives as long as this store; see jobq_queue_attach. */

@@ -14,6 +14,7 @@
 
 #include "driver/store_call.h"
 #include "util/alloc.h"
+#include "util/clock.h"
 #include "util/fork.h"
 
 void jobq__store_disconnect(jobq__store *store)
@@ -37,6 +38,10 @@ void jobq__store_free(jobq__store *store)
 {
     if (!store)
         return;
+    if (store->extra_owners > 0) {
+        store->extra_owners--;
+        return;
+    }
     jobq__store_disconnect(store);
     if (store->attachment.destroy) /* the user data of jobq_queue_attach */
         store->attachment.destroy(store->attachment.data);
@@ -94,6 +99,8 @@ static int open_handle(jobq__store *store)
     if (rc < 0)
         return rc;
     store->fork_generation = jobq__fork_generation();
+    store->cache.opened_ms = jobq__clock_mono_ms();
+    store->cache.has_subscribed = false;
     return 0;
 }
 

@@ -78,19 +78,12 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-/* A closed handle's connection is normally cached for reuse. One that has subscribed to
- * notifications must not be, because they would pile up unread. */
-static void prevent_connection_reuse(jobq__store *store)
-{
-    store->cache.key = jobq__slice(NULL, 0);
-}
-
 /* Blocks until a job may be ready. */
 int jobq__store_wait(jobq__store *store, const jobq_wait *params)
 {
     int rc = jobq__store_ensure_ready(store);
 
-    prevent_connection_reuse(store);
+    store->cache.has_subscribed = true;
     return rc ? rc : store->driver->wait(store->handle, params);
 }
 
@@ -99,7 +92,7 @@ int jobq__store_watch(jobq__store *store, jobq_watch *params)
 {
     const int rc = CALL_DRIVER(store, watch, params);
 
-    prevent_connection_reuse(store);
+    store->cache.has_subscribed = true;
     return rc;
 }
 

@@ -173,7 +173,8 @@ static bool copy_option(jobq__store *store, const char *value, const char **copy
     return !value || *copy_out;
 }
 
-/* Copies the connection's options into the driver's configuration. */
+/* Copies the connection's options into the driver's configuration. Each of them must also be part
+ * of the key in core/client/persistent.c. */
 static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
 {
     jobq_driver_config *config = &store->config;

@@ -68,7 +68,7 @@ static int check_and_push(jobq__store *store, jobq_push *items, size_t n)
  * connection. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
-    if (n == 1 && jobq__store_needs_validation(store) &&
+    if (n == 1 && jobq__store_needs_validation(store) && jobq__store_is_open(store) &&
         jobq__clock_mono_ms() - store->cache.idle_since_ms < RECENTLY_USED_MS) {
         int rc;
 

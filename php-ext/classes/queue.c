@@ -9,8 +9,7 @@
  *    connection. Its other methods act on the original $queue, which is its parent.
  *  - In an application's tests, queue_testing.c redirects every Queue to the test's own Queue.
  *
- * Store connections outlive a request, like PDO's persistent ones. A freed Queue leaves its
- * connection in the cache JQG(connections), from which a later Queue for that store takes it.
+ * The Queues of a store share a connection through JQG(connections), which outlives the request.
  */
 #include "php_jobqueue.h"
 
@@ -55,10 +54,11 @@ static void free_queue(zend_object *object)
     if (is_view(queue)) {
         jobq_view_free(queue->queue);
     } else {
-        /* Without a cache, the connection is closed. In a worker, a forked child would inherit a
-         * cached connection, and a job may close its descriptor. */
-        jobq_connection_cache *cache = JQG(worker_running) ? NULL : JQG(connections);
-        jobq_connection_cache_release(cache, queue->queue);
+        jobq_connection_cache_release(JQG(connections), queue->queue);
+        /* A forked child would inherit an idle connection, and a job may close its descriptor. */
+        if (JQG(worker_running)) {
+            jobq_connection_cache_clear(JQG(connections));
+        }
     }
 
     zval_ptr_dtor(&queue->connection);

@@ -26,6 +26,8 @@ $push(['queue' => 'a', 'readTimeout' => 30]);
 $push(['readTimeout' => 30, 'queue' => 'a']);
 echo 'same options: ', count($open()), "\n";
 $push(['readTimeout' => 30, 'queue' => 'b']);
+echo 'other queue: ', count($open()), "\n";
+$push(['readTimeout' => 31]);
 echo 'other options: ', count($open()), "\n";
 foreach (range(11, 20) as $seconds) {
     $push(['readTimeout' => $seconds]);
@@ -51,9 +53,10 @@ show('ready', (new Queue($dsn))->stats('results')->ready);
 --EXPECT--
 turned off: 0
 same options: 1
+other queue: 1
 other options: 2
 many options: 8
 shared with a child: 0
 lost by the parent: 0
 exit code: 0
-ready: 14
+ready: 15

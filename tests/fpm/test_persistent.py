@@ -125,6 +125,41 @@ def test_can_be_turned_off(fpm, proxy):
     assert proxy.connections == 3
 
 
+@pytest.mark.parametrize("persistent, connections", [("true", 1), ("false", 2)])
+def test_queues_share_a_connection_but_not_their_options(fpm, proxy, persistent, connections):
+    code = """
+        $small = new JobQueue\\Queue($_SERVER['DSN'], ['queue' => 'small', 'maxPayload' => 5]);
+        $large = new JobQueue\\Queue($_SERVER['DSN'], ['queue' => 'large']);
+        echo $large->find($small->push('job'))->queue;
+        try {
+            $small->push('job', 'a long payload');
+        } catch (Throwable) {
+            echo ' refused ';
+        }
+        unset($small);
+        echo $large->find($large->push('job', 'a long payload'))->queue;
+        echo ' ', $large->counters()['pushed'];"""
+    dsn = f"{proxy.dsn}?persistent={persistent}"
+    assert [fpm.evaluate(code, DSN=dsn) for _ in range(2)] == ["small refused large 1"] * 2
+    assert proxy.connections == connections
+
+
+def test_new_queue_replaces_the_stale_connection_of_a_live_one(fpm, tmp_path):
+    code = f"{PUSH} $old = $queue; array_map(unlink(...), glob('{tmp_path}/*')); {COUNT}"
+    assert fpm.evaluate(code, DSN=f"sqlite:{tmp_path}/queue.db") == "10"
+
+
+@pytest.mark.parametrize("server", ["postgres"], indirect=True)
+def test_new_connection_reads_the_schema_once(fpm, proxy):
+    def round_trips(options):
+        before = proxy.round_trips
+        push(fpm, f"{proxy.dsn}?{options}")
+        return proxy.round_trips - before
+
+    push(fpm, proxy.dsn)
+    assert round_trips("migrate=true") == round_trips("migrate=false")
+
+
 def test_aborted_requests_leave_a_usable_connection(fpm, proxy):
     for abort in (
         "exit;",

@@ -1,18 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps store connections open between the requests of a PHP process, like PDO's persistent
- * connections. A new queue handle takes a cached connection with the same DSN and options, and
- * returns it when the handle is released.
+ * Lets the queue handles of a PHP process share connections, also from one request to the next.
  *
- * Only the connection (jobq__store) is cached, so that a handle's counters and reservations do not
- * pass from one request to the next.
+ * Only the jobq__store is shared. A handle keeps its own options, counters, listener and
+ * reservations. The cache is one of the store's owners, so it can drop an entry that is in use.
  */
 #include <jobqueue/sys/persistent.h>
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "config/conf_table.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "util/alloc.h"
@@ -38,31 +36,28 @@ static void add_string(jobq__buf *key, const char *string)
     jobq__buf_addc(key, '\0');
 }
 
-static void add_option(jobq__buf *key, const jobq__option *option, const jobq__settings *settings)
-{
-    const void *field = (const char *)settings + option->offset;
-
-    add_string(key, option->name);
-    if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD)
-        add_string(key, *(const char *const *)field);
-    else if (option->type == JOBQ__TYPE_BOOL)
-        jobq__buf_add(key, field, sizeof(bool));
-    else /* the remaining connection options are numbers */
-        jobq__buf_add(key, field, option->type == JOBQ__TYPE_ENUM ? sizeof(int) : sizeof(int64_t));
-}
-
 /* Builds the store's cache key from everything that affects its connection. Returns false if out of
  * memory. */
-static bool set_cache_key(jobq__store *store, const jobq_conf *conf)
+static bool set_cache_key(jobq__store *store, bool is_persistent)
 {
+    const jobq_driver_config *config = &store->config;
+    const char *const strings[] = {config->synchronous, config->prefix, config->schema,
+                                   config->ca,          config->cert,   config->key};
+    const int64_t numbers[] = {is_persistent,
+                               config->migrate,
+                               config->verify,
+                               config->verify_explicit,
+                               config->listen,
+                               config->read_timeout_ms,
+                               config->connect_timeout_ms};
     jobq__buf key = {0};
 
     add_string(&key, store->dsn);
     add_string(&key, store->file); /* a relative path depends on the working directory */
     add_string(&key, store->connection);
-    for (size_t i = 0; i < jobq__option_count; i++)
-        if (conf->is_set[jobq__options[i].offset])
-            add_option(&key, &jobq__options[i], &conf->s);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        add_string(&key, strings[i]);
+    jobq__buf_add(&key, numbers, sizeof(numbers));
     /* libpq completes the DSN from PGHOST, PGDATABASE and others, which a request can set. */
     if (strcmp(store->driver->name, "postgresql") == 0)
         for (char **variable = environ; variable && *variable; variable++)
@@ -85,24 +80,30 @@ static jobq__store *remove_entry(jobq_connection_cache *cache, size_t i)
     return entry;
 }
 
-static void close_entry(jobq_connection_cache *cache, size_t i)
+static void drop_entry(jobq_connection_cache *cache, size_t i)
 {
     jobq__store_free(remove_entry(cache, i));
 }
 
-/* Removes the connections that are too old or have been idle too long. An entry without an open
- * connection stays for as long as it knows its database's id (see can_persist). */
-static void close_expired(jobq_connection_cache *cache)
+static bool has_expired(const jobq__store *store, int64_t now_ms)
 {
-    const int64_t now_ms = jobq__clock_mono_ms();
+    return now_ms - store->cache.opened_ms >= MAX_LIFETIME_MS ||
+           now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS;
+}
 
+/* Closes the expired connections that no handle uses. A closed store stays for as long as it has
+ * the dashboard's counts or its database's id (view.c), which take a connection to find out. */
+static void close_expired(jobq_connection_cache *cache, int64_t now_ms)
+{
     for (size_t i = cache->count; i-- > 0;) {
-        const jobq__store *store = cache->entries[i];
-        const bool is_expired =
-            now_ms >= store->cache.expires_ms || now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS;
+        jobq__store *store = cache->entries[i];
 
-        if (jobq__store_is_open(store) ? is_expired : !store->database.id)
-            close_entry(cache, i);
+        if (store->extra_owners > 0)
+            continue;
+        if (!jobq__store_is_open(store) /* also if inherited */ || has_expired(store, now_ms))
+            jobq__store_disconnect(store);
+        if (!jobq__store_is_open(store) && !store->attachment.data && !store->database.id)
+            drop_entry(cache, i);
     }
 }
 
@@ -116,20 +117,21 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
-static bool has_entry(const jobq_connection_cache *cache, jobq_slice key)
+/* Whether the cache is the only other owner of the handle's store. */
+static bool is_last_handle(const jobq_connection_cache *cache, const jobq_queue *queue)
 {
-    return find_entry(cache, key) < cache->count;
+    for (size_t i = 0; i < cache->count; i++)
+        if (cache->entries[i] == queue->store)
+            return queue->store->extra_owners == 1;
+    return false;
 }
 
-/* Whether the store is worth caching. It has no key if persistence is off. A store that only pushes
- * through the application's database connection (view.c) has no open connection. It is still
- * cached, because it remembers its database's id, which takes a connection to find out. */
-static bool can_persist(const jobq__store *store)
+static bool can_persist(const jobq_queue *queue)
 {
-    if (!store->cache.key.p)
+    const jobq__store *store = queue->store;
+
+    if (!queue->conf->s.persistent || !jobq__store_is_open(store) || store->cache.has_subscribed)
         return false;
-    if (!jobq__store_is_open(store))
-        return store->database.id != 0;
     return !store->driver->can_persist || store->driver->can_persist(store->handle);
 }
 
@@ -143,7 +145,7 @@ jobq_connection_cache *jobq_connection_cache_new(void)
 void jobq_connection_cache_clear(jobq_connection_cache *cache)
 {
     while (cache && cache->count > 0)
-        close_entry(cache, 0);
+        drop_entry(cache, 0);
 }
 
 void jobq_connection_cache_free(jobq_connection_cache *cache)
@@ -152,49 +154,54 @@ void jobq_connection_cache_free(jobq_connection_cache *cache)
     jobq__free(cache);
 }
 
-/* Replaces the store of a new handle, which has not connected yet, with a matching cached one. */
 void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *queue)
 {
+    const int64_t now_ms = jobq__clock_mono_ms();
+    jobq__store *store;
     size_t i;
 
-    if (!cache || !queue || !queue->conf->s.persistent)
+    if (!cache || !queue)
         return;
     if (!(queue->store->driver->features & JOBQ_FEATURE_SHARED)) /* the in-memory store */
         return;
-    if (!set_cache_key(queue->store, queue->conf))
+    if (!set_cache_key(queue->store, queue->conf->s.persistent))
         return;
 
-    close_expired(cache);
+    close_expired(cache, now_ms);
     i = find_entry(cache, queue->store->cache.key);
-    if (i == cache->count)
-        return;
-    jobq__store_free(queue->store);
-    queue->store = remove_entry(cache, i);
+    if (i < cache->count) {
+        jobq__store_free(queue->store);
+        queue->store = remove_entry(cache, i);
+    } else if (cache->count == MAX_CONNECTIONS) {
+        drop_entry(cache, 0);
+    }
+    store = queue->store;
+    store->extra_owners++;
+    cache->entries[cache->count++] = store;
+
+    /* A new handle must not inherit a stale connection from one that is still alive either. The
+     * last use is not recorded, but it came after the previous acquisition. */
+    if (!store->cache.idle_since_ms)
+        store->cache.idle_since_ms = store->cache.acquired_ms;
+    store->cache.acquired_ms = now_ms;
 }
 
-/* Frees the handle, and caches its store if possible. The cache holds one store per key. */
 void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue)
 {
-    jobq__store *store = queue ? queue->store : NULL;
+    jobq__store *store;
 
-    if (cache && store && can_persist(store) && !has_entry(cache, store->cache.key)) {
-        /* These need the connection. A handle that has reserved jobs is registered as a worker. */
-        jobq__queue_flush_metrics(queue);
-        jobq__queue_release_spare_worker(queue);
-
-        if (!store->cache.idle_since_ms) /* still set if the handle never used the connection */
-            store->cache.idle_since_ms = jobq__clock_mono_ms();
-        if (!store->cache.expires_ms)
-            store->cache.expires_ms = store->cache.idle_since_ms + MAX_LIFETIME_MS;
-        if (cache->count == MAX_CONNECTIONS)
-            close_entry(cache, 0);
-        cache->entries[cache->count++] = store;
-        queue->store = NULL;
+    if (!cache || !queue || !is_last_handle(cache, queue)) {
+        jobq_queue_free(queue);
+        return;
     }
-    jobq_queue_free(queue);
+    store = queue->store;
+    if (!can_persist(queue))
+        jobq_queue_disconnect(queue);
+    jobq_queue_free(queue);          /* may use the connection */
+    if (!store->cache.idle_since_ms) /* still set if no handle has used the connection */
+        store->cache.idle_since_ms = jobq__clock_mono_ms();
 }
 
-/* The dashboard keeps its state on the connection, so that it too survives between requests. */
 void jobq_queue_attach(jobq_queue *queue, void *data, void (*destroy)(void *data))
 {
     queue->store->attachment.data = data;

@@ -12,8 +12,8 @@ namespace JobQueue;
  * accesses the store can throw StoreException. Invalid arguments throw \ValueError or \TypeError
  * before anything is sent.
  *
- * The connection outlives the object and the request: the next Queue with the same DSN and options
- * in this process (under ZTS, this thread) reuses it. The option persistent: false turns this off.
+ * Queues with the same DSN in one process (under ZTS, one thread) share a connection, which
+ * outlives the request. With persistent: false, it closes with the last of them.
  *
  * @strict-properties
  * @not-serializable
