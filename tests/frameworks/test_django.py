@@ -1191,3 +1191,69 @@ def test_a_rerun_and_a_retry_get_edited_arguments(project):
         assert notes() == ["01234", "5"]
         """
     )
+
+
+@pytest.mark.parametrize(
+    "project, max_age, has_dsn, kept",
+    [
+        ("postgresql", 0, False, 0),
+        ("mariadb", 0, False, 0),
+        ("postgresql", 600, False, 2),
+        ("postgresql", 0, True, 1),
+    ],
+    indirect=["project"],
+)
+def test_derived_store_disconnects_when_django_does(project, max_age, has_dsn, kept):  # rule K9
+    project.database["CONN_MAX_AGE"] = max_age
+    if has_dsn:
+        project.options["DSN"] = "postgresql://{USER}@{HOST}:{PORT}/{NAME}".format(
+            **project.database
+        )
+    project.run(
+        f"""
+        from pathlib import Path
+        from django.core.signals import request_finished
+        from django.db import connection
+
+        def sockets():
+            return sum(path.is_socket() for path in Path("/proc/self/fd").iterdir())
+
+        connection.close()
+        before = sockets()
+        for _ in range(2):
+            echo.enqueue().refresh()
+            assert sockets() == before + 2
+            request_finished.send(None)
+            assert sockets() == before + {kept}
+        """
+    )
+
+
+@on_postgresql
+def test_end_of_a_request_does_not_wait_for_another_thread(project):  # rule K9
+    project.run(
+        """
+        from threading import Thread
+        from django.core.signals import request_finished
+        from django.db import connection
+
+        reader = Thread(target=echo.enqueue().refresh)
+        finisher = Thread(target=request_finished.send, args=[None])
+        with transaction.atomic(), connection.cursor() as cursor:
+            def is_reader_blocked():
+                return cursor.execute(
+                    "SELECT 1 FROM pg_locks WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))"
+                ).fetchone()
+
+            cursor.execute("DROP SCHEMA jobqueue CASCADE")  # locks all its tables
+            reader.start()
+            while not is_reader_blocked():
+                assert reader.is_alive()
+            finisher.start()
+            finisher.join()
+            reader.join(0.1)
+            assert reader.is_alive()
+            transaction.set_rollback(True)
+        reader.join()
+        """
+    )

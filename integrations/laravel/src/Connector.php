@@ -40,6 +40,9 @@ final class Connector implements ConnectorInterface
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
         $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config));
+        if ($this->usesDatabaseServer($dsn, $config)) {
+            $this->store->retain($database, $native);
+        }
 
         // $database names the application's connection that the jobs belong to, if any. With SQLite, they are not in
         // that database itself, but in memory (in tests) or in a file next to it.
@@ -52,10 +55,16 @@ final class Connector implements ConnectorInterface
         );
     }
 
+    /** Whether the store is derived from one of the application's connections to PostgreSQL or MySQL. */
+    private function usesDatabaseServer(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): bool
+    {
+        return $this->store->databaseOf($config) !== null && Str::startsWith($dsn, ['postgresql:', 'mysql:']);
+    }
+
     /**
      * Returns the options for the extension's JobQueue\Queue: the setting `options`, plus a default for each one that
      * neither it nor the DSN sets. The defaults imitate Laravel's own drivers, which limit neither crashes nor payload
-     * size, and wait 60 seconds for SQLite's write lock, as PDO does.
+     * size, keep no database connection between requests, and wait 60 seconds for SQLite's write lock, as PDO does.
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {
@@ -65,6 +74,9 @@ final class Connector implements ConnectorInterface
         $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'keep_done', 'job_log']));
         if (str_starts_with($dsn, 'sqlite:')) {
             $defaults['read_timeout'] = 60;
+        }
+        if ($this->usesDatabaseServer($dsn, $config)) {
+            $defaults['persistent'] = false;
         }
         if (is_string($queue) && $queue !== '') {
             $defaults['queue'] = explode(',', $queue)[0]; // Workers accept a list here.

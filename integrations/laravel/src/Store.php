@@ -33,6 +33,9 @@ final class Store
      */
     private readonly array $bootConfig;
 
+    /** @var array<string, \JobQueue\Queue> by database connection; see retain() */
+    private array $retained = [];
+
     public function __construct(private readonly Application $app)
     {
         $this->bootConfig = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
@@ -74,6 +77,15 @@ final class Store
         }
 
         throw Settings::invalid('store', $store, self::ALLOWED_STORES);
+    }
+
+    /**
+     * Keeps the connection of $queue open for as long as the application lives, like Laravel's own to $database. Octane
+     * keeps the application between requests, but discards the queue manager.
+     */
+    public function retain(string $database, \JobQueue\Queue $queue): void
+    {
+        $this->retained[$database] = $queue;
     }
 
     /** The path in "sqlite:PATH?OPTIONS" or "sqlite:///PATH?OPTIONS", or null for other stores. */

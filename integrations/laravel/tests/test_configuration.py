@@ -302,3 +302,32 @@ def test_a_dump_of_the_driver_has_no_password(pool):
     pool.configure({"queue.connections.dumped": connection})
     output = pool.php("print_r(dump(Queue::connection('dumped')));")
     assert "retryAfter" in output and output.count("swordfish") == 0
+
+
+@pytest.mark.parametrize("server", ["postgres", "mariadb"])
+@pytest.mark.parametrize(
+    "settings, kept",
+    [({"dsn": None}, 0), ({"dsn": None, "options": {"persistent": True}}, 1), ({}, 1)],
+    ids=["derived", "persistent", "explicit"],
+)
+def test_derived_store_disconnects_with_the_application(pool, server, settings, kept):  # rule K9
+    pool.use_database(server)
+    pool.configure({f"queue.connections.tested.{key}": value for key, value in settings.items()})
+    pool.php(
+        r"""
+        $sockets = fn () => count(array_filter(glob('/proc/self/fd/*'), fn ($fd) => str_starts_with(@readlink($fd), 'socket:')));
+        $before = $sockets();
+        $connector = new JobQueue\Laravel\Connector(new JobQueue\Laravel\Store(app()));
+        foreach (['a', 'b'] as $name) {
+            $queues[$name] = $connector->connect(['queue' => $name] + config('queue.connections.tested'));
+            $queues[$name]->setContainer(app());
+            $queues[$name]->size();
+        }
+        record($sockets() - $before);
+        unset($queues); // as Octane does after a request
+        gc_collect_cycles();
+        record($sockets() - $before);
+        unset($connector);
+        record($sockets() - $before);"""
+    )
+    assert pool.notes() == [1, 1, kept]

@@ -108,6 +108,12 @@ final class TransportDsn
         return $value;
     }
 
+    /** Whether the store is derived from a Doctrine connection to PostgreSQL or MySQL. */
+    public function usesDoctrineServer(): bool
+    {
+        return $this->connectionName !== null && !str_starts_with($this->address, 'sqlite:');
+    }
+
     /** Returns the DSN of the store, with the parameters that remain. */
     public function storeDsn(): string
     {

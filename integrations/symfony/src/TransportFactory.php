@@ -147,12 +147,13 @@ final class TransportFactory implements TransportFactoryInterface
         $tracing = self::takeTracing($dsn);
 
         $migrate = self::takeFlag($dsn, 'migrate') ?? true;
+        $persistent = self::takeFlag($dsn, 'persistent') ?? !$dsn->usesDoctrineServer();
         $schema = $dsn->take('schema');
         $storeOptions = self::takeStoreOptions($dsn, $maxCrashes, $schema);
-        $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
+        $store = new Queue($dsn->storeDsn(), compact('queue', 'migrate', 'persistent') + $storeOptions);
 
-        // Transports with the same $storeKey can share a connection and worker processes. They may differ in `queue`
-        // and `migrate`, which is why $storeOptions has neither.
+        // Transports with the same $storeKey can share a connection and worker processes. They may differ in the
+        // three options above, which is why $storeOptions lacks them.
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
         // Transports with the same $location see the same jobs, even if their other options differ.
         $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));

@@ -191,3 +191,28 @@ def test_a_dispatch_throws_after_a_statement_has_selected_another_database(pool)
         $this->db->executeStatement('USE information_schema');
         try { $this->bus->dispatch(new Run('')); } catch (Exception\\TransportException $e) { return $e->getMessage(); }"""
     assert "information_schema" in pool.run(code)
+
+
+@pytest.mark.parametrize("server", ["postgres", "mariadb"])
+def test_transports_share_a_connection_that_persists_unless_derived(pool, server):  # rule K9
+    pool.use_database(server)
+    during_and_after = pool.run(
+        r"""
+        $sockets = fn () => count(array_filter(glob('/proc/self/fd/*'), fn ($fd) => str_starts_with(@readlink($fd), 'socket:')));
+        $connections = new JobQueue\Symfony\Doctrine\StoreConnections(configured: ['default' => fn () => $this->db]);
+        $factory = new JobQueue\Symfony\TransportFactory(connections: $connections);
+        $serializer = new Symfony\Component\Messenger\Transport\Serialization\PhpSerializer();
+        $before = $sockets();
+        foreach (['doctrine://default', getenv('TEST_DATABASE_URL')] as $store) {
+            foreach (['high', 'normal', 'low'] as $name) {
+                $transports[$name] = $factory->createTransport("jobqueue:$store?queue=$name", [], $serializer);
+                $transports[$name]->getMessageCount();
+            }
+            $during = $sockets() - $before;
+            unset($transports);
+            gc_collect_cycles();
+            $counts[] = [$during, $sockets() - $before];
+        }
+        return $counts"""
+    )
+    assert during_and_after == [[1, 0], [1, 1]]

@@ -139,6 +139,12 @@ class Queue(AdminMethods):
             if pid == os.getpid():
                 thread.close()
 
+    def _close_if_idle(self) -> None:
+        """Closes the connections that no thread is using, without waiting for the others."""
+        super()._close_if_idle()
+        if waiter := vars(self).get("_waiter"):
+            waiter.close()
+
     def __enter__(self) -> Queue:
         return self
 

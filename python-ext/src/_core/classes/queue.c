@@ -150,6 +150,16 @@ static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
     return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
 }
 
+/* Like close(), but does nothing while the Queue is in use, instead of waiting. */
+static PyObject *queue_close_if_idle(core_queue *self, PyObject *Py_UNUSED(args))
+{
+    if (core_lock_try_acquire(&self->lock)) {
+        WITHOUT_GIL(jobq_queue_disconnect(self->queue));
+        core_lock_release(&self->lock);
+    }
+    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+}
+
 core_queue *core_queue_clone(core_queue *self)
 {
     if (!core_queue_check_initialized(self)) {
@@ -245,6 +255,7 @@ static PyMethodDef methods[] = {
     {"_administer", METHOD(core_queue_administer), METH_VARARGS, NULL},
     {"_set_deletion_listener", METHOD(core_queue_set_deletion_listener), METH_O, NULL},
     {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
+    {"_close_if_idle", METHOD(queue_close_if_idle), METH_NOARGS, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},
 };

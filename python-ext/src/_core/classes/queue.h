@@ -27,6 +27,7 @@ typedef struct {
 
 bool core_lock_init(core_lock *self); /* optional: the first acquisition also does this */
 bool core_lock_acquire(core_lock *self);
+bool core_lock_try_acquire(core_lock *self); /* false without an exception if the lock is held */
 void core_lock_release(core_lock *self);
 
 /* ---- the Queue object ------------------------------------------------------------------------ */

@@ -27,10 +27,23 @@ static void set_lock_owner(core_lock *self)
     self->depth = 1;
 }
 
+static bool ensure_usable(core_lock *self)
+{
+    return (self->mutex && self->fork_generation == jobq_fork_generation()) || core_lock_init(self);
+}
+
+bool core_lock_try_acquire(core_lock *self)
+{
+    if (!ensure_usable(self) || !PyThread_acquire_lock(self->mutex, NOWAIT_LOCK)) {
+        return false;
+    }
+    set_lock_owner(self);
+    return true;
+}
+
 bool core_lock_acquire(core_lock *self)
 {
-    const bool is_usable = self->mutex && self->fork_generation == jobq_fork_generation();
-    if (!is_usable && !core_lock_init(self)) {
+    if (!ensure_usable(self)) {
         return false;
     }
     if (self->owner == PyThread_get_thread_ident()) {

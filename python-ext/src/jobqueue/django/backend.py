@@ -10,9 +10,10 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
+from django.core.signals import request_finished
 from django.db import DEFAULT_DB_ALIAS, connections
 
 from ..queue import Queue
@@ -28,9 +29,30 @@ from ._task_options import TaskOptions, has_options
 from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
 
-# By DSN, database and ENQUEUE. Django creates a backend per thread and per async context, but a
-# process needs one Queue.
-_queues: dict[tuple[str, str, str], Queue] = {}
+
+class _QueueKey(NamedTuple):
+    dsn: str
+    database: str
+    mode: str  # ENQUEUE
+    is_derived: bool  # the DSN comes from DATABASES
+
+
+# Django creates a backend per thread and per async context, but a process needs one Queue.
+_queues: dict[_QueueKey, Queue] = {}
+
+
+def _close_derived_connections(**kwargs: Any) -> None:
+    """Disconnects from each server in DATABASES to which Django keeps no connection itself."""
+    for key, queue in _queues.copy().items():
+        if not key.is_derived or queue.driver in ("memory", "sqlite"):
+            continue
+        own = connections[key.database]
+        if own.connection is None and not own.settings_dict["OPTIONS"].get("pool"):
+            queue._close_if_idle()  # otherwise the request that is using it will close it
+
+
+# Runs after the receiver of django.db, which applies CONN_MAX_AGE.
+request_finished.connect(_close_derived_connections)
 
 
 class Backend(BaseTaskBackend):
@@ -74,7 +96,7 @@ class Backend(BaseTaskBackend):
         """
         dsn = self.options.get("DSN") or store_dsn_of(connections[self.database])
         mode = self._configured_mode or self._default_mode()
-        key = (dsn, self.database, mode)
+        key = _QueueKey(dsn, self.database, mode, is_derived=not self.options.get("DSN"))
         queue = _queues.get(key)
         if queue is None:
             queue = _queues.setdefault(key, self._create_queue(dsn, mode))
