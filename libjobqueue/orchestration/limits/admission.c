@@ -37,6 +37,9 @@ void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
 {
     jobq__queue_state_prefetch(round->txn);
     jobq__next_groups_prefetch(round, next_groups);
+    /* This is the only group whose name is known before the read. If no job was pushed with a
+     * group, the round then needs no second read. */
+    jobq__group_state_prefetch(round->txn, jobq__slice_text(JOBQ__DEFAULT_GROUP));
 }
 
 /* Reads the admitted jobs that more urgent ones have overtaken. Suppose that a job of priority 0
