@@ -32,6 +32,7 @@
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/pause_state.h"
+#include "worker/scheduler/postponed.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/report.h"
 #include "worker/scheduler/rounds.h"
@@ -104,6 +105,30 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
         jobq__rounds_run_due(scheduler);
 }
 
+/* Whether an ended job has a slot that other jobs may be waiting for. A queue with runnable jobs
+ * can supply this worker without that slot. */
+static bool has_slots_to_free(jobq__scheduler *scheduler)
+{
+    for (const jobq__inflight *job = scheduler->jobs->ended.first; job; job = job->next) {
+        const jobq_slice queue = jobq__slice(job->delivery->queue, job->delivery->queue_n);
+
+        if (job->delivery->admission && jobq__settlement_is_due(scheduler, job) &&
+            !jobq__coordination_has_runnable(scheduler, queue))
+            return true;
+    }
+    return false;
+}
+
+/* An ended job occupies its concurrency slots until it is settled. A worker that has no job left to
+ * start settles first, so that this round can refill them: one exchange saves a whole round. */
+static void free_slots_and_run_rounds(jobq__scheduler *scheduler)
+{
+    if (scheduler->jobs->prefetched.count == 0 && has_slots_to_free(scheduler))
+        jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
+    if (!jobq__outage_is_backing_off(scheduler))
+        jobq__rounds_run_due(scheduler);
+}
+
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
@@ -120,7 +145,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
     if (actions->maintain && !jobq__outage_is_backing_off(scheduler))
         jobq__maintenance_run(scheduler);
     if (actions->coordinate && !jobq__outage_is_backing_off(scheduler))
-        jobq__rounds_run_due(scheduler);
+        free_slots_and_run_rounds(scheduler);
     if (actions->exchange && !jobq__outage_is_backing_off(scheduler))
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))

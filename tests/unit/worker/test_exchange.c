@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "harness/scripted.h"
+#include "unit/core/limit_options.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -145,6 +146,52 @@ static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64
     assert_int_equal(f->scheduler->jobs->ended.count, ended);
     assert_int_equal(get_stat(f, JOBQ_STAT_READY), ready);
     assert_int_equal(get_stat(f, JOBQ_STAT_RESERVED), reserved);
+}
+
+/* ---- settling before a round ----------------------------------------------------------------- */
+
+/* Leaves three of nine jobs ended under a limit of three. Only one is settled, which makes a round
+ * due. */
+static void end_limited_jobs(fixture *f)
+{
+    assert_ok(try_limit(f->queue, "default", /* group */ NULL, "concurrency=3"));
+    push(f, 9);
+    call_store(f, /* want */ 10); /* blocks and admits */
+    call_store(f, /* want */ 10);
+    finish_prefetched(f, 1);
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 10, /* want_rescued */ 0));
+    finish_prefetched(f, 2);
+}
+
+static void run_round_and_fetch(fixture *f)
+{
+    const jobq__actions actions = {.coordinate = true, .exchange = true, .want = 10};
+
+    jobq__scheduler_execute(f->scheduler, &actions, /* want_rescued */ 0);
+}
+
+/* Rule U3. */
+static void test_round_refills_the_slots_of_ended_jobs(void **state)
+{
+    fixture *f = *state;
+
+    end_limited_jobs(f);
+    run_round_and_fetch(f);
+    assert_job_counts(f, /* prefetched */ 3, /* ended */ 0, /* ready */ 0, /* reserved */ 3);
+}
+
+/* Rules U3, K2. */
+static void test_lost_reply_before_a_round_frees_slots_once(void **state)
+{
+    fixture *f = *state;
+
+    end_limited_jobs(f);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    run_round_and_fetch(f);
+    assert_job_counts(f, /* prefetched */ 0, /* ended */ 2, /* ready */ 0, /* reserved */ 0);
+    skip_backoff(f);
+    run_round_and_fetch(f);
+    assert_job_counts(f, /* prefetched */ 3, /* ended */ 0, /* ready */ 0, /* reserved */ 3);
 }
 
 /* ---- unknown outcomes ------------------------------------------------------------------------ */
@@ -756,6 +803,8 @@ int main(void)
         TEST(test_resends_unapplied_settlements),
         TEST(test_completes_partially_applied_batch),
         TEST(test_late_settlement_is_not_a_lost_lease),
+        TEST(test_round_refills_the_slots_of_ended_jobs),
+        TEST(test_lost_reply_before_a_round_frees_slots_once),
         TEST(test_fetch_executed_after_reconciliation),
         TEST(test_requeues_jobs_of_timed_out_fetch),
         TEST(test_retries_failed_reconciliation),
