@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""./dev costs [--write]: counts the work per plain job, and compares it with recorded.json.
+"""./dev costs [--write]: counts the work per job, and compares it with recorded.json.
 
 doc/internals/performance.md describes the counts. preload.c makes them independent of timing.
 """
@@ -32,7 +32,13 @@ REDIS_SERVER = os.environ.get("REDIS_SERVER") or "redis-server"
 TOLERANCE = 0.10
 TIMEOUT_SECONDS = 600
 # The number of measured jobs of each workload, in the order in which the programs run them.
-WORKLOADS = {"single push": 500, "bulk push": 2000, "single drain": 200, "batched drain": 2000}
+WORKLOADS = {
+    "single push": 500,
+    "bulk push": 2000,
+    "single drain": 200,
+    "batched drain": 2000,
+    "limited drain": 50,
+}
 MARGIN = 160  # unmeasured jobs that keep startup and shutdown out of a measurement
 PROGRAMS = {"PHP": [*PHP, HERE / "workload.php"], "Python": [sys.executable, HERE / "workload.py"]}
 # These arguments turn off or slow down the servers' background work.

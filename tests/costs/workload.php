@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Usage: workload.php DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS
+ * Usage: workload.php DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS LIMITED_JOBS
  * Runs the workloads of run.py. sys_getloadavg() starts or ends a measurement (see preload.c).
  */
 use JobQueue\{Job, Queue, Worker};
@@ -31,7 +31,8 @@ function drain(Queue $queue, int $jobs, int $margin, int $prefetch): void
     }
 }
 
-[$margin, $pushes, $bulkPushes, $singleJobs, $batchedJobs] = array_map(intval(...), array_slice($argv, 2));
+[$margin, $pushes, $bulkPushes, $singleJobs, $batchedJobs, $limitedJobs]
+    = array_map(intval(...), array_slice($argv, 2));
 $queue = new Queue($argv[1]);
 $queue->pushMany(array_fill(0, 4 * $margin, ['noop', PAYLOAD]));
 for ($i = -$margin; $i < $pushes; $i++) {
@@ -49,3 +50,6 @@ sys_getloadavg();
 
 drain($queue, $singleJobs, margin: 20, prefetch: 0);
 drain($queue, $batchedJobs, $margin, prefetch: 100);
+
+$queue->limit('default', name: 'noop', concurrency: 1);
+drain($queue, $limitedJobs, margin: 10, prefetch: 0);

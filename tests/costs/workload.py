@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Usage: workload.py DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS
+"""Usage: workload.py DSN MARGIN PUSHES BULK_PUSHES SINGLE_JOBS BATCHED_JOBS LIMITED_JOBS
 
 Runs the workloads of run.py. os.getloadavg() starts or ends a measurement (see preload.c).
 """
@@ -26,7 +26,7 @@ def drain(queue, jobs, margin, prefetch):
         sys.exit(1)
 
 
-def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs):
+def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs, limited_jobs):
     queue = Queue(dsn)
     queue.push_many([("noop", PAYLOAD)] * 4 * margin)
     for i in range(-margin, pushes):
@@ -42,6 +42,9 @@ def main(dsn, margin, pushes, bulk_pushes, single_jobs, batched_jobs):
 
     drain(queue, single_jobs, margin=20, prefetch=0)
     drain(queue, batched_jobs, margin, prefetch=100)
+
+    queue.limit("default", name="noop", concurrency=1)
+    drain(queue, limited_jobs, margin=10, prefetch=0)
 
 
 main(sys.argv[1], *map(int, sys.argv[2:]))
