@@ -38,10 +38,15 @@ final class Subprocess
         return trim((string) fgets($this->pipes[1]));
     }
 
+    public function send(string $line): void
+    {
+        fwrite($this->pipes[0], "$line\n");
+    }
+
     /* Sends an empty line and returns the reply. */
     public function ask(): string
     {
-        fwrite($this->pipes[0], "\n");
+        $this->send('');
         return $this->line();
     }
 
@@ -80,7 +85,7 @@ final class Subprocess
 final class Proxy
 {
     private Subprocess $process;
-    private string $port;
+    public readonly int $port;
 
     public function __construct(string $build, private Server $server, int $oneWayMicroseconds)
     {
@@ -88,7 +93,7 @@ final class Proxy
             ["$build/tests/bench/delay_proxy", "$server->port", "$oneWayMicroseconds"],
             interactive: true,
         );
-        $this->port = $this->process->line() ?: throw new RuntimeException('delay_proxy did not start');
+        $this->port = (int) $this->process->line() ?: throw new RuntimeException('delay_proxy did not start');
     }
 
     /* Changes a DSN of the server so that it connects through the proxy. */
@@ -123,12 +128,24 @@ final class Proc
         return $ns / 1e9 + array_sum(array_map(self::treeCpu(...), self::children($pid)));
     }
 
-    /* CPU seconds of a process and its exited children, with a resolution of 10 ms. */
+    /* CPU seconds of a process and its descendants, including threads and processes that have exited. Linux rounds
+     * the total of the exited processes to 10 ms. The rest is exact. */
     public static function totalCpu(int $pid): float
     {
         $stat = (string) @file_get_contents("/proc/$pid/stat");
         $fields = explode(' ', substr($stat, (int) strrpos($stat, ')') + 2));
-        return array_sum(array_slice($fields, 11, 4)) / 100; /* utime, stime, cutime and cstime, in ticks */
+        $exited = array_sum(array_slice($fields, 13, 2)) / 100; /* cutime and cstime, in ticks */
+        return self::cpuClock($pid) + $exited + array_sum(array_map(self::totalCpu(...), self::children($pid)));
+    }
+
+    /* /proc has exact times only for threads that still run. */
+    private static function cpuClock(int $pid): float
+    {
+        static $libc;
+        $libc ??= FFI::cdef('int clock_getcpuclockid(int, int *); int clock_gettime(int, long *);');
+        [$clock, $time] = [$libc->new('int[1]'), $libc->new('long[2]')];
+        $isRunning = $libc->clock_getcpuclockid($pid, $clock) === 0 && $libc->clock_gettime($clock[0], $time) === 0;
+        return $isRunning ? $time[0] + $time[1] / 1e9 : 0;
     }
 
     /* CPU seconds of all exited descendants of this process. */
@@ -138,10 +155,10 @@ final class Proc
         return $r['ru_utime.tv_sec'] + $r['ru_stime.tv_sec'] + ($r['ru_utime.tv_usec'] + $r['ru_stime.tv_usec']) / 1e6;
     }
 
-    /* Returns the proportional memory of the workers with all their processes, in megabytes. */
-    public static function totalMemory(array $workers): float
+    /* Returns the proportional memory of workers or servers with all their processes, in megabytes. */
+    public static function totalMemory(array $programs): float
     {
-        $pids = array_merge(...array_map(fn(Subprocess $worker) => $worker->pids(), $workers));
+        $pids = array_merge(...array_map(fn(Subprocess|Server $program) => $program->pids(), $programs));
         return array_sum(array_map(fn(int $pid) => self::memory($pid)['proportional'], $pids));
     }
 

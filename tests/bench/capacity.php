@@ -166,10 +166,10 @@ final class Capacity extends Benchmark
             $queue = $coordinated ? min($rate, $serial) : $serial;
             $lines[] = [
                 $description,
-                self::rounded($cpu * 1e6) . ' µs',
-                self::rounded($trips),
-                self::rounded($bytes),
-                ...array_map(fn($n) => self::rounded($n) . '/s', [$rate, $queue, $server]),
+                rounded($cpu * 1e6) . ' µs',
+                rounded($trips),
+                rounded($bytes),
+                ...array_map(fn($n) => rounded($n) . '/s', [$rate, $queue, $server]),
             ];
         }
         return markdown_table($lines) . (isset($results['node_cpu']) ? "\n" . self::clusterTable($results) : '');
@@ -186,12 +186,5 @@ final class Capacity extends Benchmark
             ['Commands', ...$shares($results['node_commands'])],
             ['CPU time', ...$shares($results['node_cpu'])],
         ]);
-    }
-
-    /* Rounds to two significant digits, because more would suggest a precision that the figures do not have. */
-    private static function rounded(float $n): string
-    {
-        $decimals = $n > 0 && is_finite($n) ? 1 - (int) floor(log10($n)) : 0;
-        return number_format(round($n, $decimals), max(0, $decimals));
     }
 }

@@ -23,6 +23,8 @@ require __DIR__ . '/application_benchmark.php';
 require __DIR__ . '/applications.php';
 require __DIR__ . '/mail.php';
 require __DIR__ . '/peers.php';
+require __DIR__ . '/production_site.php';
+require __DIR__ . '/production.php';
 require __DIR__ . '/features.php';
 require __DIR__ . '/limits.php';
 require __DIR__ . '/capacity.php';
@@ -39,6 +41,7 @@ const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = [
     'peers' => Peers::class,
+    'production' => Production::class,
     'throughput' => Throughput::class,
     'scheduling' => Scheduling::class,
     'laravel' => Laravel::class,
@@ -76,6 +79,63 @@ const TARGETS = [
     'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
     'against_dbosAsync' => ['steps of 100 async jobs at 1 ms, against DBOS', '/s', 'peer_dbosAsync', '>= ratio', 2],
+    'jobqueue_first_plain_cpu' => ['first dispatch, plain: server CPU', 'ms', 'stock_first_plain_cpu', '<= ratio', 4],
+    'jobqueue_first_delayed_cpu' => [
+        'first dispatch, delayed: server CPU',
+        'ms',
+        'stock_first_delayed_cpu',
+        '<= ratio',
+        4,
+    ],
+    'jobqueue_first_transaction_cpu' => [
+        'first dispatch, in a transaction: server CPU',
+        'ms',
+        'stock_first_transaction_cpu',
+        '<= ratio',
+        4,
+    ],
+    'jobqueue_50_plain_store_trips' => [
+        'plain job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_plain_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_plain_cpu' => [
+        'plain job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_plain_cpu',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_grouped_store_trips' => [
+        'grouped job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_grouped_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_grouped_cpu' => [
+        'grouped job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_grouped_cpu',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_limited_store_trips' => [
+        'limited job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_limited_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_limited_cpu' => [
+        'limited job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_limited_cpu',
+        '<= ratio',
+        2,
+    ],
     'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.7],
     'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
     'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.6],
@@ -357,6 +417,13 @@ function number(?float $n, string $unit = ''): string
     return $n === null ? '' : number_format($n, $digits) . ($unit === '' ? '' : " $unit");
 }
 
+/* Rounds to two significant digits, because more would suggest a precision that the figures do not have. */
+function rounded(float $n): string
+{
+    $decimals = $n > 0 && is_finite($n) ? 1 - (int) floor(log10($n)) : 0;
+    return number_format(round($n, $decimals), max(0, $decimals));
+}
+
 function cells(array $row): array
 {
     return [
@@ -522,6 +589,7 @@ function report(string $build, string $name, array $options, array $groups): arr
     if ($result['raw'] && !array_key_exists('--json', $options)) {
         $tables = array_filter([
             $result['results'] ? $format($result['results']) : '',
+            Production::tables($result['raw']),
             Capacity::tables($result['raw'], $name),
         ]);
         printf(

@@ -145,7 +145,13 @@ abstract class Server extends Store
 
     public function cpu(): ?float
     {
-        return Proc::totalCpu($this->pid) + array_sum(array_map(Proc::totalCpu(...), Proc::children($this->pid)));
+        return Proc::totalCpu($this->pid);
+    }
+
+    /* Counts the established TCP connections (state 01) whose local port is the server's. */
+    public function connections(): int
+    {
+        return preg_match_all(sprintf('/^ *\d+: \w+:%04X \S+ 01 /m', $this->port), file_get_contents('/proc/net/tcp'));
     }
 
     public function pids(): array
@@ -256,6 +262,8 @@ final class PostgresStore extends Server
         '-c',
         'max_wal_size=2GB',
         '-c',
+        'max_connections=250',
+        '-c',
         'shared_preload_libraries=pg_stat_statements',
         '-c',
         'pg_stat_statements.track=none',
@@ -348,11 +356,19 @@ final class PostgresStore extends Server
 final class MariadbStore extends Server
 {
     protected const KIND = 'mariadb';
-    protected const ARGUMENTS = ['--durable', '--', '--innodb-buffer-pool-size=512M', '--innodb-log-file-size=512M'];
+    protected const ARGUMENTS = [
+        '--durable',
+        '--',
+        '--innodb-buffer-pool-size=512M',
+        '--innodb-log-file-size=512M',
+        '--max-connections=250',
+    ];
 
     public function title(): string
     {
-        return 'MariaDB ' . strtok($this->query('SELECT version()'), '-') . ', innodb_flush_log_at_trx_commit=1';
+        $version = $this->query('SELECT version()');
+        $product = str_contains($version, 'MariaDB') ? 'MariaDB' : 'MySQL';
+        return "$product " . strtok($version, '-') . ', innodb_flush_log_at_trx_commit=1';
     }
 
     public function fresh(string $name): string

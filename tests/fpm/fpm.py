@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A private php-fpm with one child, and a FastCGI client for it.
+"""A private php-fpm, and a FastCGI client for it.
 
 The benchmark runs `fpm.py SCRIPT COUNT`, which prints the bodies of COUNT responses.
 """
@@ -36,6 +36,9 @@ def parameter(name, value):
 
 
 class Fpm:
+    def __init__(self, children=1):
+        self.children = children
+
     def __enter__(self):
         self.temporary = tempfile.TemporaryDirectory()
         self.directory = directory = Path(self.temporary.name)
@@ -44,7 +47,8 @@ class Fpm:
         log.touch()
         (directory / "conf").write_text(
             f"[global]\nerror_log={log}\n"
-            f"[pool]\nlisten={directory}/socket\npm=static\npm.max_children=1\nclear_env=no\n"
+            f"[pool]\nlisten={directory}/socket\npm=static\nclear_env=no\n"
+            f"pm.max_children={self.children}\n"
         )
         settings = [f"-dextension={os.environ['JOBQUEUE_EXTENSION']}", "-ddisplay_errors=1"]
         self.process = subprocess.Popen([find_binary(), "-FR", "-y", directory / "conf", *settings])
