@@ -14,7 +14,7 @@ enum {
     CHUNK_BYTES = 15000, /* with the summary that exceeds this, a chunk usually fits into 16 KiB */
     CHUNK_SPAN_MS = 1000,
     /* What Redis needs beyond a chunk's data: a hash field and two index entries, and the average
-     * share that its allocator adds by rounding up. SQL stores need less. */
+     * share that its allocator adds by rounding up. PostgreSQL needs about as much. */
     CHUNK_OVERHEAD_BYTES = 384,
     ALLOCATOR_DIVISOR = 10
 };
