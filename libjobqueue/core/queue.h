@@ -94,6 +94,7 @@ struct jobq_queue {
     bool in_transaction; /* the application may have a transaction open on this view's connection */
     /* The ids of the application's connections that were found to lead to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
+    int64_t simple_pushes; /* since one last came through a new connection (client/view_push.c) */
 
     /* ---- for an application that takes jobs with jobq_queue_reserve, without a worker -------- */
 

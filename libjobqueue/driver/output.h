@@ -13,9 +13,9 @@
  * the application runs it in the right database. SQL NULL skips that check. */
 static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
 {
-    return request->database
-               ? (jobq_param){.type = JOBQ_PARAM_INT, .integer = request->database->id}
-               : (jobq_param){.type = JOBQ_PARAM_NULL};
+    return request->database ? (jobq_param){.type = JOBQ_PARAM_TEXT,
+                                            .bytes = jobq__slice_text(request->database->id)}
+                             : (jobq_param){.type = JOBQ_PARAM_NULL};
 }
 /* Encodes bytes as "\x..." in the batch. A NULL pointer becomes SQL NULL. Sets *out_of_memory if
  * the allocation fails. */

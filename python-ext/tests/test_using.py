@@ -106,6 +106,7 @@ def test_pushes_commit_and_roll_back_with_the_transaction(
             with pytest.raises(DuplicateJob):
                 await view.apush("single", id="one")
             await greet.apush(view, name="Ada")
+            await view.apush("later", delay=3600)
             assert len(await view.apush_many([("bulk", 1), ("bulk", 2)])) == 2
             await view.achain(["first", "second"], id="flow")
 
@@ -115,6 +116,8 @@ def test_pushes_commit_and_roll_back_with_the_transaction(
     asyncio.run(push_all("commit"))
     info = queue.find("one")
     assert info is not None and info.payload == b"\0\xff%s'"
+    assert queue.stats("default").delayed == 1
+    pushed.remove("later")
     assert drain(queue) == sorted(pushed) == ["bulk", "bulk", "first", "greet", "second", "single"]
 
 

@@ -51,6 +51,8 @@ def schema_edits(compatible: int) -> list[Edit]:
         f"ALTER TABLE @.schema_version ALTER version SET DEFAULT {NEXT}, "
         f"ALTER compatible_version SET DEFAULT {compatible}",
     ]
+    if compatible == NEXT:
+        postgres.append(f"ALTER INDEX @.compatible_{CURRENT} RENAME TO jobqueue_compatible_{NEXT}")
     return [
         ("driver/schema.h", r"(JOBQ__SCHEMA_VERSION = )\d+", rf"\g<1>{NEXT}"),
         ("driver/schema.h", r"(JOBQ__COMPATIBLE_VERSION = )\d+", rf"\g<1>{compatible}"),

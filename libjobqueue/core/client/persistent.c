@@ -102,7 +102,7 @@ static void close_expired(jobq_connection_cache *cache, int64_t now_ms)
             continue;
         if (!jobq__store_is_open(store) /* also if inherited */ || has_expired(store, now_ms))
             jobq__store_disconnect(store);
-        if (!jobq__store_is_open(store) && !store->attachment.data && !store->database.id)
+        if (!jobq__store_is_open(store) && !store->attachment.data && !store->database.id[0])
             drop_entry(cache, i);
     }
 }

@@ -260,7 +260,8 @@ int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_
     v->queue.store = &v->store;
     v->queue.parent = parent;
     v->queue.in_transaction = true;
-    v->connection = (jobq__view_connection){.parent = parent,
+    v->connection = (jobq__view_connection){.view = &v->queue,
+                                            .parent = parent,
                                             .sql = real->tx_dialect,
                                             .placeholders = placeholders,
                                             .execute = execute_fn,

@@ -66,17 +66,17 @@ static void identify_store(jobq__view_op *op)
 /* Returns whether `id`, which the application's connection has reported with its schema `version`,
  * identifies the store's database. May reconnect the parent to make sure. Host names and database
  * names cannot be compared instead, because of aliases and connection poolers. */
-static bool verify_server_database(jobq__view_op *op, int64_t id, int64_t version)
+static bool verify_server_database(jobq__view_op *op, const char *id, int64_t version)
 {
     jobq__store *store = op->connection->parent->store;
 
-    if (id == store->database.id && version == store->database.version)
+    if (strcmp(id, store->database.id) == 0 && version == store->database.version)
         return true;
     /* The parent's values may be outdated, because the server has restarted or the schema was
      * dropped or upgraded. The driver checks the schema only when it connects. */
     jobq__store_disconnect(store);
     identify_store(op);
-    return id == store->database.id;
+    return strcmp(id, store->database.id) == 0;
 }
 
 /* Each using($pdo) creates a new view, but with the same connection->id. The parent has a hash
@@ -86,41 +86,40 @@ static uint64_t *connection_cache_slot(const jobq__view_connection *connection)
     return &connection->parent->checked_connections[connection->id % JOBQ__CHECKED_CONNECTIONS];
 }
 
-/* Records whether the application's connection is known to lead to the store's database. */
-static void set_same_database(jobq__view_connection *connection, bool is_same)
+void jobq__view_set_same_database(jobq__view_connection *connection, bool is_same)
 {
     connection->is_same_database = is_same;
     *connection_cache_slot(connection) = is_same ? connection->id : 0;
 }
 
-/* Fails the operation unless the application's connection is to the store's database. */
-void jobq__view_verify_database(jobq__view_op *op)
+int64_t jobq__view_verify_database(jobq__view_op *op)
 {
     jobq__view_connection *connection = op->connection;
     const jobq__store *store = connection->parent->store;
-    const char *name;
+    const char *id, *name;
+    int64_t version;
     bool is_same;
 
-    if (!op->error && !store->file && !store->database.id)
-        identify_store(op);
     jobq__view_run(op, connection->sql->database_get);
+    id = jobq__view_value(op, DATABASE_ID).p;
+    version = jobq__view_integer(op, DATABASE_VERSION);
     name = jobq__view_value(op, DATABASE_NAME).p;
-    if (!name) {
+    if (!id || !name) {
         jobq__view_reject_result(op);
-        return;
+        return 0;
     }
     if (store->file)
         is_same = jobq__is_same_file(name, store->file);
     else
-        is_same = verify_server_database(op, jobq__view_integer(op, DATABASE_ID),
-                                         jobq__view_integer(op, DATABASE_VERSION));
-    set_same_database(connection, is_same);
+        is_same = verify_server_database(op, id, version);
+    jobq__view_set_same_database(connection, is_same);
     if (!is_same && !op->error)
         jobq__view_keep_error(
             op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
                                        "cannot push through a connection to the database %s: the "
                                        "workers read %s",
                                        name[0] ? name : ":memory:", store->masked_dsn));
+    return version;
 }
 
 /* Executes SQLite's schema script, one statement at a time. */
@@ -163,11 +162,18 @@ static void ensure_schema(jobq__view_op *op)
     jobq__view_keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
 }
 
-void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
+void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection)
 {
     *op = (jobq__view_op){.connection = connection, .rows.memory = &op->memory};
     if (connection->id && *connection_cache_slot(connection) == connection->id)
         connection->is_same_database = true; /* an earlier view has checked this connection */
+    if (connection->sql->identify && !connection->parent->store->database.id[0])
+        identify_store(op);
+}
+
+void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
+{
+    jobq__view_begin_unchecked(op, connection);
     if (!connection->is_same_database || connection->sql->has_single_writer)
         jobq__view_verify_database(op);
     if (!connection->sql->has_single_writer)
@@ -186,7 +192,7 @@ void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
  * needs this. A push does not, because its statement includes the check. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection)
 {
-    set_same_database(connection, false);
+    jobq__view_set_same_database(connection, false);
     jobq__view_begin(op, connection);
 }
 

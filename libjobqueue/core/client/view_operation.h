@@ -14,8 +14,13 @@
 void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection);
 /* The same, but checks the database even if an earlier operation has already done so. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection);
-/* Repeats that check during an operation. */
-void jobq__view_verify_database(jobq__view_op *op);
+/* Only initialises `op`, for a statement that checks the database itself. */
+void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection);
+/* Checks the database during an operation. Returns the schema version that the connection to a
+ * server has reported. If that is 0 and the check has passed, the schema has just been created. */
+int64_t jobq__view_verify_database(jobq__view_op *op);
+/* Records whether the application's connection is known to lead to the store's database. */
+void jobq__view_set_same_database(jobq__view_connection *connection, bool is_same);
 /* Frees the operation's memory, and returns 0 or its first error. On SQLite, an operation that has
  * failed is rolled back. */
 int jobq__view_end(jobq__view_op *op);

@@ -6,6 +6,10 @@
  * The store's driver builds one statement per job, which returns a row with a job id and a result
  * such as "stored". The first error is kept in op->error, and later statements are skipped
  * (view_sql.h).
+ *
+ * A web request usually has a new connection, for which a server must first compile the routines
+ * behind that statement. That costs ten times as much as an INSERT. A single job is therefore first
+ * offered to a "simple" statement, which either stores it or leaves it to the general one.
  */
 #include "core/client/view_push.h"
 
@@ -13,6 +17,7 @@
 #include <string.h>
 
 #include "core/client/view_operation.h"
+#include "util/error.h"
 #include "util/str.h"
 
 /* Copies the result of a push into `item`. The value at `index` is a job id, and the next value
@@ -81,7 +86,7 @@ static size_t push_some(jobq__view_op *op, jobq_push *items, size_t n)
     size_t count = 0;
 
     while (count < n && jobq__view_has_room(op, count)) {
-        const jobq_statement push = jobq__view_build_push(op, &items[count]);
+        const jobq_statement push = jobq__view_build_push(op, &items[count], /* is_simple */ false);
 
         if (op->error)
             return 0;
@@ -126,12 +131,75 @@ static bool discard_exception(const jobq__view_connection *connection)
     return connection->execute(connection->user_data, NULL, NULL);
 }
 
+/* Whether the simple statement could abort the application's transaction for lack of tables. */
+static bool may_abort_transaction(jobq__view_op *op)
+{
+    const jobq__view_connection *connection = op->connection;
+
+    if (connection->is_same_database || !connection->view->in_transaction ||
+        !connection->sql->has_schema)
+        return false;
+    jobq__view_run(op, connection->sql->has_schema);
+    return jobq__view_integer(op, 0) == 0;
+}
+
+/* Checks the database after a statement has failed. A wrong database replaces the error, and a
+ * missing schema, which the check creates, clears it. Any other failure stands: it may have ended
+ * the transaction, so the push must not be repeated. */
+static void check_database_after_failure(jobq__view_op *op)
+{
+    struct jobq_error failure;
+    bool had_schema, is_explained;
+
+    jobq__error_save(&failure);
+    op->error = 0;
+    had_schema = jobq__view_verify_database(op) != 0;
+    is_explained = op->error ? op->error == JOBQ_ECONF : !had_schema;
+    if (!is_explained || !discard_exception(op->connection))
+        op->error = jobq__error_restore(&failure);
+}
+
+/* Offers the job to the simple statement. Returns 0 or an error code. */
+static int try_simple_push(jobq__view_connection *connection, jobq_push *item, bool *is_stored_out)
+{
+    jobq_queue *parent = connection->parent;
+    jobq__view_op op;
+
+    jobq__view_begin_unchecked(&op, connection);
+    if (!connection->is_same_database)
+        parent->simple_pushes = 0;
+    if (parent->simple_pushes >= connection->sql->max_simple_pushes || may_abort_transaction(&op))
+        return jobq__view_end(&op);
+    parent->simple_pushes++;
+    jobq__view_execute(&op, jobq__view_build_push(&op, item, /* is_simple */ true));
+    if (jobq__view_value_count(&op) > 0) {
+        *is_stored_out = true;
+        item->result = JOBQ_PUSH_STORED;
+        jobq__view_set_same_database(connection, true);
+    } else if (op.error == JOBQ_ECALLBACK && !connection->is_same_database) {
+        check_database_after_failure(&op);
+    }
+    return jobq__view_end(&op);
+}
+
+static bool is_simple(const jobq_push *item)
+{
+    return !item->group.p && !item->journaled && !item->deferred.p;
+}
+
 int jobq__view_push(void *handle, jobq_push *items, size_t n)
 {
     jobq__view_connection *connection = handle;
     jobq__view_op op;
     int rc;
 
+    if (n == 1 && is_simple(items) && connection->sql->max_simple_pushes > 0) {
+        bool is_stored = false;
+
+        rc = try_simple_push(connection, items, &is_stored);
+        if (rc < 0 || is_stored)
+            return rc;
+    }
     jobq__view_begin(&op, connection);
     jobq__view_push_all(&op, items, n);
     rc = jobq__view_end(&op);

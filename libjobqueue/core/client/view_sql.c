@@ -74,9 +74,9 @@ static void build_statement(jobq__view_op *op, jobq_tx_params *params)
 }
 
 /* Replaces steps 1 and 2 for storing a job: the driver supplies both the SQL and its parameters. */
-jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item)
+jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple)
 {
-    jobq_tx_params params = {.push = item};
+    jobq_tx_params params = {.push = item, .is_simple = is_simple};
 
     build_statement(op, &params);
     return params.statement;

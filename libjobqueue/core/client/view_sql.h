@@ -21,6 +21,7 @@
 
 /* The application's connection. */
 typedef struct {
+    const jobq_queue *view;
     jobq_queue *parent;         /* the ordinary handle from which the view was created */
     const jobq_tx_dialect *sql; /* the statements for the parent's kind of database */
     void *builder;    /* a handle of the parent's driver, only for building SQL; NULL on SQLite */
@@ -67,8 +68,9 @@ bool jobq__view_has_room(const jobq__view_op *op, size_t count);
 void jobq__view_run(jobq__view_op *op, const char *sql);
 /* The same for SQL whose table names are final. */
 void jobq__view_run_text(jobq__view_op *op, jobq_slice text);
-/* Returns the statement that stores a job, including its parameters. */
-jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item);
+/* Returns the statement that stores a job, including its parameters. jobq_tx_params describes
+ * `is_simple`. */
+jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple);
 /* Executes a statement that has its own parameters. */
 void jobq__view_execute(jobq__view_op *op, jobq_statement statement);
 

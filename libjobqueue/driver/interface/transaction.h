@@ -35,6 +35,10 @@ typedef struct {
      * connect. If the application runs a push statement on any other database, that must store
      * nothing and return no row. */
     const jobq_database *database;
+    /* Servers only, with `database` and a `push` that is not grouped, journaled or deferred. Asks
+     * for a statement that is cheap on a new connection. It returns a row if it has stored the job,
+     * and may decline for any reason by returning none. */
+    bool is_simple;
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in `out` */
 } jobq_tx_params;

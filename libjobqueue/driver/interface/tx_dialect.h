@@ -14,7 +14,7 @@
 
 /* Identifies a server's database, so that a view can check where its connection leads. */
 typedef struct {
-    int64_t id;             /* differs between databases and servers; 0 if it is not known yet */
+    char id[256];           /* differs between databases and servers; "" if it is not known yet */
     int64_t version;        /* of the schema */
     bool has_push_function; /* MySQL: pushes can use its stored function */
 } jobq_database;
@@ -24,6 +24,8 @@ typedef struct {
 typedef struct {
     int default_port;
     bool sends_hex; /* binary parameters are text of the form \x00ff */
+    /* How many pushes after a new connection use the simple statement (transaction.h). */
+    int64_t max_simple_pushes;
 
     /* --- checking that the application is connected to the store's database --- */
     /* Returns three columns: jobq_database's id and version, and the database's name for error
@@ -31,6 +33,9 @@ typedef struct {
     const char *database_get;
     /* Servers only: identifies the database of the store's own connection, for comparison. */
     int (*identify)(void *store, jobq_database *database);
+    /* Returns 1 if the store's tables exist. NULL for MySQL, where a statement that misses them
+     * leaves the transaction usable. */
+    const char *has_schema;
 
     /* --- checking that new jobs fit into the queue --- */
     const char *capacity_get; /* (queue) returns its capacity, NULL or no row */
@@ -62,7 +67,6 @@ typedef struct {
      * fails. */
     const char *empty_begin, *empty_commit;
     const char *queue_add;   /* (queue) creates it unless it exists */
-    const char *has_schema;  /* returns whether the store's tables exist */
     const char *version_get; /* returns their version, and the oldest one compatible with it */
     int version;             /* the version that `schema` creates */
     const char *schema;      /* the statements that create the schema */

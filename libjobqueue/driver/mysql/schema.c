@@ -42,12 +42,15 @@ static const char push_function_sql[] =
 static const char push_procedure_sql[] =
 #include "driver/mysql/sql/routines/push_procedure.sql.inc"
     ;
+static const char push_simple_sql[] =
+#include "driver/mysql/sql/routines/push_simple.sql.inc"
+    ;
 static const char done_sql[] =
 #include "driver/mysql/sql/routines/done.sql.inc"
     ;
 
-static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push_procedure_sql,
-                                         done_sql};
+static const char *const procedures[] = {begin_sql,          end_sql,         store_job_sql,
+                                         push_procedure_sql, push_simple_sql, done_sql};
 enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
 /* Each migration upgrades the schema by one version. Missing routines are created afterwards. */

@@ -6,11 +6,11 @@
  *
  *     push             SELECT ... `shop`.jobqueue_push(...)   a function
  *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
+ *     push, simple     CALL `shop`.jobqueue_push_simple(...)  a procedure
  *     complete         CALL `shop`.jobqueue_done(...)         a procedure
  *
- * The function is preferred, because a CALL that returns a row has a second result, which blocks a
- * PDO connection until closeCursor(). But with binary logging, creating a function requires the
- * SUPER privilege, so it may be missing.
+ * The function is preferred, because one statement can call it for many jobs. But with binary
+ * logging, creating a function requires the SUPER privilege, so it may be missing.
  *
  * The application might pass a connection to the wrong database. Queue::using() therefore gets an
  * id for the right one from identify(), and passes it back in params->database. A push stores
@@ -22,6 +22,7 @@
 #include "driver/mysql/sql/queries/tx_flows.sql.inc"
 #include "driver/mysql/sql/queries/tx_statement.sql.inc"
 #include "driver/output.h"
+#include "util/str.h"
 
 /* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With
  * automatic migration it first creates missing ones, because the privilege may have been granted
@@ -107,6 +108,27 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
 }
 
+static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
+{
+    const jobq_push *item = params->push;
+    const jobq_param values[] = {
+        jobq__sql_blob(item->id),
+        jobq__sql_blob(item->queue),
+        jobq__sql_blob(item->name),
+        jobq__sql_integer(item->version),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
+        jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
+        jobq__sql_integer(item->at_ms),
+        jobq__sql_integer(item->tracked),
+        jobq__sql_integer(item->dedup_ms),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->body),
+        jobq__tx_database_id(params),
+    };
+
+    return build_statement(store, params, SQL_TX_PUSH_SIMPLE, values, JOBQ_ARRAY_LENGTH(values));
+}
+
 /* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
  * id. */
 static int build_done(const mysql_store *store, jobq_tx_params *params)
@@ -141,20 +163,25 @@ int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
     }
     if (params->sql)
         return build_statement(store, params, params->sql, NULL, 0);
+    if (params->is_simple)
+        return build_simple_push(store, params);
     return params->push ? build_push(store, params) : build_done(store, params);
 }
 
-static int read_database(mysql_store *store, void *database)
+static int read_database(mysql_store *store, void *out)
 {
     enum { ID, VERSION, NAME, COLUMNS };
+    jobq_database *database = out;
     int64_t row[COLUMNS] = {0};
     int rc = ensure_routines(store, NULL);
 
     rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, COLUMNS);
-    if (rc == 0)
-        *(jobq_database *)database = (jobq_database){
-            .id = row[ID], .version = row[VERSION], .has_push_function = store->use_push_function};
-    return rc;
+    if (rc < 0)
+        return rc;
+    jobq__format(database->id, sizeof(database->id), "%lld", (long long)row[ID]);
+    database->version = row[VERSION];
+    database->has_push_function = store->use_push_function;
+    return 0;
 }
 
 /* Reads the database's id and schema version, and whether pushes can use the function. */
@@ -169,6 +196,7 @@ const jobq_tx_dialect jobq__mysql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 3306,
     .sends_hex = true, /* binary parameters are passed as hexadecimal text */
+    .max_simple_pushes = INT64_MAX,
     .identify = identify,
     .key_get_latest = SQL_TX_KEY_GET_LATEST, /* a read that ignores the transaction's snapshot */
 };

@@ -20,7 +20,9 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/application.sql.inc"
 #include "driver/pgsql/sql/queries/application_flow.sql.inc"
+#include "driver/pgsql/sql/queries/application_simple.sql.inc"
 #include "util/alloc.h"
+#include "util/str.h"
 
 static int build_statement(pgsql_store *store, jobq_tx_params *params, const char *sql,
                            const jobq_param *values, size_t count)
@@ -56,6 +58,42 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
     if (out_of_memory)
         return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
+}
+
+static jobq_param positive_or_null(int64_t value)
+{
+    return value > 0 ? jobq__sql_integer(value) : (jobq_param){.type = JOBQ_PARAM_NULL};
+}
+
+static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
+{
+    enum { LEADING_VALUES = 9, MAX_VALUES = 13 };
+    const jobq_push *item = params->push;
+    const bool is_delayed = item->at_ms > 0 || item->delay_ms > 0;
+    bool out_of_memory = false;
+    jobq_param values[MAX_VALUES] = {
+        jobq__sql_string(item->id),
+        jobq__sql_string(item->name),
+        jobq__sql_integer(item->version),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
+        jobq__sql_string(jobq__slice_text(item->tracked ? "true" : "false")),
+        positive_or_null(item->dedup_ms),
+        jobq__tx_hex(params->out, item->header, &out_of_memory),
+        jobq__tx_hex(params->out, item->body, &out_of_memory),
+        jobq__sql_string(item->queue),
+    };
+    size_t count = LEADING_VALUES;
+
+    if (out_of_memory)
+        return jobq__error_nomem();
+    if (is_delayed) {
+        values[count++] = positive_or_null(item->at_ms);
+        values[count++] = positive_or_null(item->delay_ms);
+    }
+    values[count++] = jobq__tx_database_id(params);
+    values[count++] = jobq__sql_integer((int64_t)item->body.n);
+    return build_statement(store, params, is_delayed ? SQL_TX_PUSH_DELAYED : SQL_TX_PUSH_READY,
+                           values, count);
 }
 
 /* Used for a unique or idempotent job, whose key or id would otherwise stay locked until the
@@ -106,6 +144,8 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
         return build_statement(store, params, params->sql, NULL, 0);
     if (!params->push)
         return build_done(store, params);
+    if (params->is_simple)
+        return build_simple_push(store, params);
     return params->push->deferred.p ? build_deferred_push(store, params)
                                     : build_push(store, params);
 }
@@ -113,14 +153,15 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 /* Reads the id and schema version of the store's database, on the driver's own connection. */
 static int identify(void *store, jobq_database *database)
 {
-    enum { ID, VERSION, COLUMNS };
-    int64_t row[COLUMNS];
-    const int rc =
-        jobq__pgsql_call_integers(store, SQL_TX_DATABASE_GET, NULL, PG_SAFE_TO_RETRY, row, COLUMNS);
+    enum { ID, VERSION };
+    pgsql_rows rows;
+    const int rc = jobq__pgsql_call(store, SQL_TX_DATABASE_GET, NULL, PG_SAFE_TO_RETRY, &rows);
 
-    if (rc == 0)
-        *database = (jobq_database){.id = row[ID], .version = row[VERSION]};
-    return rc;
+    if (rc < 0)
+        return rc;
+    jobq__format(database->id, sizeof(database->id), "%s", PQgetvalue(rows.res, 0, ID));
+    database->version = jobq__pgsql_integer(rows.res, 0, VERSION);
+    return jobq__pgsql_free_rows(&rows, 0);
 }
 
 /* The other queries that the core runs on the application's connection, for example to create a
@@ -129,6 +170,10 @@ const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 5432,
     .sends_hex = true,
+    /* Planning the simple statement this often costs as much as compiling the stored functions,
+     * whose plans the server keeps. */
+    .max_simple_pushes = 10,
     .identify = identify,
+    .has_schema = SQL_TX_HAS_SCHEMA,
     .key_get_latest = SQL_TX_KEY_GET,
 };

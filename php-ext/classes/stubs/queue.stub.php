@@ -65,7 +65,7 @@ final class Queue implements QueueInterface
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
      * and flows commit or roll back with your open transaction. If the store is not in that
-     * database, a push throws a StoreException. Finding that out takes one more statement whenever
+     * database, a push throws a StoreException. Finding that out can take another statement when
      * using() gets another object than the last time.
      *
      * push(), pushMany(), batch(), chain(), graph() and signal() return, throw and fire events as usual.

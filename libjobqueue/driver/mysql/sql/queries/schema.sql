@@ -36,8 +36,8 @@ SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND tabl
 SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE()
     AND routine_type = 'PROCEDURE'
-    AND routine_name IN
-        ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push', 'jobqueue_done');
+    AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push',
+        'jobqueue_push_simple', 'jobqueue_done');
 
 -- name: workers_rebuild
 -- Refills jobqueue_worker after the table was dropped and created again. The worker of each

@@ -7,9 +7,8 @@
 -- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
 
 -- fragment: database_id
--- A checksum that tells whether the application's connection leads to the store's database. It
--- starts at 1, because the caller uses 0 for "not known yet".
-(1 + CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir))))
+-- A checksum that tells whether the application's connection leads to the store's database.
+CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir)))
 
 -- name: tx_database_get
 -- Identifies the connection's database. The schema version is kept in a table's comment. MAX()
@@ -55,6 +54,13 @@ FROM (
 -- name: tx_push_with_procedure
 -- For servers on which the function is not usable.
 CALL ~.jobqueue_push({job_parameters}, {is_expected_database});
+
+-- name: tx_push_simple
+CALL ~.jobqueue_push_simple(
+    ?, ?, ?, ?, -- id, queue, name, version
+    ?, ?, ?,    -- rank, delay_ms, at
+    ?, ?, ?, ?, -- tracked, dedup_ms, header, body
+    {is_expected_database});
 
 -- name: tx_done
 -- Marks a reserved job as done, so that it completes together with the application's writes.

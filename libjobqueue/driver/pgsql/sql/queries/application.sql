@@ -8,11 +8,11 @@
 -- `@.` stands for the store's schema, and a name in braces for a constant or fragment (common.sql).
 
 -- fragment: connected_database_id
--- A number that identifies the database: the server's start time XOR the database's OID. A push
+-- A text that identifies the database: the server's start time and the database's name. A push
 -- compares it with the store's, and returns no row if the application is connected elsewhere. The
 -- server's system identifier would not do, because a restored copy has the same one.
-((extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint
-    # ((SELECT oid::bigint FROM pg_database WHERE datname = current_database()) << 31))
+concat((date_part('epoch'::text, pg_postmaster_start_time()) * '1000000')::bigint, ' ',
+    current_database())
 
 -- name: tx_push
 -- Inserts a job. The result is 'stored', 'duplicate' or 'full'.
@@ -29,14 +29,14 @@ SELECT id, result FROM @.push_message(
     :id::text, :queue::text, :name::text, :version::bigint, :priority::bigint, :due::bigint,
     :header::text::bytea, :body::text::bytea, :group::text::bytea, :journaled::bigint,
     :tracked::bigint, :dedup_ms::bigint)
-WHERE coalesce(:store_database_id::bigint = {connected_database_id}, true);
+WHERE coalesce(:store_database_id::text = {connected_database_id}, true);
 
 -- name: tx_push_deferred
 -- Replaces tx_push for a job with a unique key, which would stay locked until the application
 -- commits. This only adds a message to `journal`, from which a worker later creates the job.
 -- params: queue, id, data, store_database_id
 SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea)
-WHERE coalesce(:store_database_id::bigint = {connected_database_id}, true);
+WHERE coalesce(:store_database_id::text = {connected_database_id}, true);
 
 -- name: tx_done
 -- Completes a job. Raises an error if the worker has lost the reservation, which :seq and :nonce
