@@ -197,6 +197,17 @@ def measure(store, language):
     }
 
 
+def measure_first_dispatch(store):
+    php = [argument for argument in PHP if argument != "-n"]  # php.ini loads PDO
+    with private_store(store, directory=None, profiles=None) as dsn:
+        workloads = json.loads(output_of(*php, HERE / "first_dispatch.php", dsn))
+    return {
+        f"{store}, {workload}: {name}": float(count)
+        for workload, counts in workloads.items()
+        for name, count in counts.items()
+    }
+
+
 def measure_all():
     shutil.rmtree(OUTPUT, ignore_errors=True)
     OUTPUT.mkdir()
@@ -206,6 +217,7 @@ def measure_all():
     with ThreadPoolExecutor(os.cpu_count()) as executor:
         python = executor.submit(measure, "redis", "Python")
         php = [executor.submit(measure, store, "PHP") for store in (*SERVER_ARGUMENTS, "sqlite")]
+        php += [executor.submit(measure_first_dispatch, store) for store in ("postgres", "mariadb")]
     # Only the producer and the child depend on the language.
     counts = {name: n for name, n in python.result().items() if "Python" in name}
     for measurement in php:
@@ -227,7 +239,7 @@ def compare(recorded, current):
     print(f"{'per job':58}{'recorded':>10}{'now':>10}")
     for name in sorted(recorded["counts"] | current["counts"]):
         before, now = recorded["counts"].get(name, 0), current["counts"].get(name, 0)
-        if differences and re.search("instructions|WAL", name):
+        if differences and re.search("instructions|WAL|kB", name):
             result = "not compared"
         elif not before or not now:
             result = "FAILED: not " + ("recorded" if now else "measured")
@@ -237,7 +249,7 @@ def compare(recorded, current):
         failures += "FAILED" in result
         print(f"{name:58}{before:10,.7g}{now:10,.7g}  {result}")
     if differences:
-        print(f"Instructions and WAL sizes were not compared: {'; '.join(differences)}.")
+        print(f"Instructions and sizes were not compared: {'; '.join(differences)}.")
     return failures
 
 
