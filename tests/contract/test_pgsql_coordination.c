@@ -306,7 +306,7 @@ static void test_job_that_moves_into_a_gap_is_admitted(void **state)
 
 /* Calls of the driver's stored functions. */
 static const char *const operations[] = {
-    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
+    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', 1, NULL, -1)",
     "jobqueue_kv_read('q', 5, 1, true, '{k}', '{r}', '{s}', '{10}', 10, 10, NULL, 1000)",
     ("jobqueue_kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', "
      "'{1}', '{0}', '{1}', "

@@ -372,7 +372,7 @@ static const char *const operations[] = {
     "jobqueue_renew('w', 3600000, '{}', '{}', NULL, 0, NULL, NULL, 0, NULL, NULL, NULL)",
     "jobqueue_maintain(100, 10, true, NULL, NULL, -1)",
     "jobqueue_rescue_orphans(100, 0)",
-    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
+    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', 1, NULL, -1)",
     ("jobqueue_exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, "
      "NULL, NULL, NULL, NULL, "
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
