@@ -2,6 +2,7 @@
 """The first push through an application's new connection, which has its own SQL (rule B8)."""
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
@@ -168,29 +169,14 @@ def test_an_open_transaction_blocks_nobody(db: Database, queue: Queue) -> None:
 
 
 @on_postgres
-@pytest.mark.parametrize(
-    ("listeners", "delay"),
-    [
-        pytest.param("(1, 0, false, 'default')", 0, id="expired"),
-        pytest.param("(1, 9e15, true, 'default'), (2, 9e15, false, 'default')", 0, id="one idle"),
-        pytest.param("(1, 9e15, true, 'default'), (2, 9e15, true, 'default')", 0, id="all busy"),
-        pytest.param("(-6, 9e15, false, 'default'), (5, 9e15, false, '')", 0, id="watch"),
-        pytest.param("(1, 9e15, false, 'default')", 60, id="delayed"),
-    ],
-)
-def test_notifies_like_a_bulk_push(
-    db: Database, queue: Queue, schema: str, listeners: str, delay: int
+@pytest.mark.parametrize(("delay", "pattern"), [(0, r"w0 \d+ default"), (60, "ddefault")])
+def test_notifies_the_listeners(
+    db: Database, queue: Queue, schema: str, delay: int, pattern: str
 ) -> None:
     payloads: list[str] = []
     db.connection.add_notify_handler(lambda notification: payloads.append(notification.payload))
-    db.execute(f"INSERT INTO {schema}.jobqueue_listener VALUES {listeners}")
     db.execute(f"LISTEN jobqueue_{schema}")
-    view = queue.using(db.connection)
-    view.push("a", delay=delay)
+    queue.using(db.connection).push("a", delay=delay)
     db.connection.commit()
-    view.push_many([("a", None, {"delay": delay})] * 2)
-    db.connection.commit()
-    wait_for(lambda: db.execute("SELECT 1") and len(payloads) == 2, "the notifications")
-    single, bulk = (payload.split() for payload in payloads)
-    del single[1:2], bulk[1:2]  # this word only tells wakeups apart
-    assert single == bulk
+    wait_for(lambda: db.execute("SELECT 1") and payloads, "the notification")
+    assert re.fullmatch(pattern, *payloads)

@@ -292,6 +292,26 @@ static void expect_notification(PGconn *client, const char *start)
     PQfreemem(notification);
 }
 
+/* Executes `sql` once the next wait has made its first check, and returns that wait's result. */
+static int wait_during(const char *sql, int timeout_ms)
+{
+    pid_t other;
+    int rc;
+
+    store_now(); /* so that the session's last query is not the previous wait's */
+    other = fork();
+    if (other == 0) {
+        wait_until(
+            query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
+                      "AND query LIKE '%.jobqueue_poll($%' AND application_name = 'jobqueue'") > 0);
+        execute(sql);
+        _exit(0);
+    }
+    rc = wait_for_jobs(store, timeout_ms);
+    waitpid(other, NULL, 0);
+    return rc;
+}
+
 /* A push chooses one idle worker from the table `listener` and wakes only that one. If the chosen
  * worker is dead, another must fetch the job instead. The test inserts a row with the key 7 for a
  * dead worker, and marks the live worker as `busy` so that the push chooses the dead one. It then
@@ -301,7 +321,6 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 {
     PGconn *observer = connect_client();
     char listen[64];
-    pid_t producer;
 
     (void)state;
     snprintf(listen, sizeof(listen), "LISTEN jobqueue_%s", schema);
@@ -310,24 +329,47 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     execute(
         "UPDATE jobqueue_listener SET busy = true; "
         "INSERT INTO jobqueue_listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
-    /* The producer below pushes once this session's last query is poll(). Run another query first,
-     * so that it does not mistake the poll of the previous wait for that of the next. */
-    store_now();
-    producer = fork();
-    if (producer == 0) {
-        wait_until(
-            query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
-                      "AND query LIKE '%.jobqueue_poll($%' AND application_name = 'jobqueue'") > 0);
-        execute("SELECT jobqueue_push('q', 'n', '1')");
-        _exit(0);
-    }
-    assert_int_equal(wait_for_jobs(store, 20000), JOBQ_WAIT_JOBS);
+    assert_int_equal(wait_during("SELECT jobqueue_push('q', 'n', '1')", 20000), JOBQ_WAIT_JOBS);
     assert_int_equal(reserve_jobs("w", "q", 1), 1);
-    waitpid(producer, NULL, 0);
     expect_notification(observer, "w7 ");
     expect_notification(observer, "a7 ");
     assert_true(query_int("SELECT busy::int FROM jobqueue_listener WHERE key = 7"));
     PQfinish(observer);
+}
+
+/* Registers `count` dead listeners that precede this connection, and lets it find its position. */
+static void wait_behind_listeners(int count)
+{
+    char sql[160];
+
+    snprintf(sql, sizeof(sql),
+             "INSERT INTO jobqueue_listener (key, expires_at, queue) "
+             "SELECT generate_series(1, %d), 4000000000000, 'q'",
+             count);
+    execute(sql);
+    assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
+}
+
+#define WAKEUP_FOR_ANYONE "SELECT jobqueue_notify('w0 1 q')"
+
+static void test_eighth_listener_acts_on_an_unanswered_wakeup(void **state)
+{
+    (void)state;
+    wait_behind_listeners(7);
+    assert_int_equal(wait_during(WAKEUP_FOR_ANYONE, 20000), JOBQ_WAIT_JOBS);
+}
+
+static void test_ninth_listener_polls_until_it_moves_up(void **state)
+{
+    (void)state;
+    wait_behind_listeners(8);
+    assert_int_equal(wait_during(WAKEUP_FOR_ANYONE, 700), JOBQ_WAIT_TIMEOUT);
+    assert_int_equal(wait_during("SELECT jobqueue_push('q', 'n', '1')", 20000), JOBQ_WAIT_JOBS);
+    assert_int_equal(reserve_jobs("w", "q", 1), 1);
+
+    execute("UPDATE jobqueue_listener SET busy = true WHERE key = 1");
+    assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
+    assert_int_equal(wait_during(WAKEUP_FOR_ANYONE, 20000), JOBQ_WAIT_JOBS);
 }
 
 #ifndef AGED_JOBS
@@ -561,6 +603,8 @@ int main(void)
         TEST(test_slow_host_connects_during_the_turns_of_others),
         TEST(test_promotion_while_waiting_for_a_frozen_host),
         TEST(test_wakeup_of_a_dead_worker_is_taken_over),
+        TEST(test_eighth_listener_acts_on_an_unanswered_wakeup),
+        TEST(test_ninth_listener_polls_until_it_moves_up),
         TEST(test_aged_store_without_statistics),
         TEST(test_aged_store_with_stale_statistics),
         TEST(test_like_settlements_share_their_statements),

@@ -103,7 +103,9 @@ static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t du
     rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
     if (rc < 0)
         return rc;
-    store->listener_position = jobq__min(row[POLL_LISTENER_POSITION], PG_MAX_LISTENING);
+    /* Watches share one placeholder queue, but cannot stand in for each other. */
+    store->listener_position =
+        wait->params->watch ? 0 : jobq__min(row[POLL_LISTENER_POSITION], PG_MAX_LISTENING);
     if (registering)
         record_registration(store, wait);
     return 0;

@@ -28,9 +28,8 @@
 
 int jobq__pgsql_update_listening(pgsql_store *store, const pgsql_wait *wait)
 {
-    /* Other listeners cannot stand in for a watch, whose position ignores its queues. */
-    const bool is_needed = store->listener_position < PG_MAX_LISTENING || wait->params->watch ||
-                           jobq__pgsql_awaits_job(wait);
+    const bool is_needed =
+        store->listener_position < PG_MAX_LISTENING || jobq__pgsql_awaits_job(wait);
     int rc;
 
     if (store->pooled || store->listening == is_needed)

@@ -12,6 +12,8 @@
  * 3. Listeners 8 and 9 receive the acknowledgement, and cancel their timers.
  *
  * If 7 does not react, 8 fetches and acknowledges after 45 ms.
+ *
+ * The key 0 chooses nobody. The listeners then only follow their order, and the first is due at once.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +35,8 @@ const char *jobq__pgsql_wakeup_queue(const char *payload)
  * if the wakeup cannot be stored, in which case the caller must fetch now. */
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 {
+    const int64_t chosen_key = strtoll(payload, NULL, 10);
+    const int64_t turn_us = store->listener_position * PG_DELAY_PER_POSITION_US;
     pgsql_wakeup *wakeup;
 
     if (store->wakeup_count == PG_MAX_WAKEUPS || strlen(payload) >= sizeof(wakeup->payload))
@@ -40,8 +44,10 @@ bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
     wakeup = &store->wakeups[store->wakeup_count++];
     memcpy(wakeup->payload, payload, strlen(payload) + 1);
     wakeup->due_us = jobq__clock_mono_us();
-    if (strtoll(payload, NULL, 10) != store->listener_key)
-        wakeup->due_us += MIN_DELAY_US + store->listener_position * PG_DELAY_PER_POSITION_US;
+    if (chosen_key == 0)
+        wakeup->due_us += turn_us;
+    else if (chosen_key != store->listener_key)
+        wakeup->due_us += MIN_DELAY_US + turn_us;
     return true;
 }
 

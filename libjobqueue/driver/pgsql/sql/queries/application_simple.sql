@@ -35,17 +35,8 @@ SELECT :id, :name, :version, :rank, :tracked::text::boolean, :dedup_ms, :header:
 -- As in notify() of ../functions/notify.sql.
 pg_notification_queue_usage() < '0.5'
 
--- fragment: wakeup
--- The notification for the listener that notify_queue() would choose. It is NULL, so that all are
--- notified, if there is none yet or if it is a watch (a negative key), which may not be waiting.
-SELECT CASE WHEN key > '0' THEN concat({NOTIFY_WAKEUP}, key, ' ', entry.seq, ' ', queue) END
-FROM @.listener
-WHERE queue = entry.queue
-    AND (expires_at > entry.available_at) IS TRUE
-ORDER BY busy, key
-LIMIT '1'
-
 -- name: tx_push_ready
+-- Its wakeup chooses no listener (wakeup.c), which would cost a quarter more.
 -- params: id, name, version, rank, tracked, dedup_ms, header, body, queue, store_database_id, size
 WITH job AS (
     {insert_job(new.now_ms)}
@@ -54,10 +45,10 @@ WITH job AS (
     ON CONFLICT DO NOTHING
     RETURNING queue, rank, available_at, seq
 )
-INSERT INTO @.ready AS entry (queue, rank, available_at, seq, size)
+INSERT INTO @.ready (queue, rank, available_at, seq, size)
 SELECT queue, rank, available_at, seq, :size FROM job
 RETURNING CASE WHEN {can_notify} THEN
-    pg_notify('{CHANNEL}', coalesce(({wakeup}), concat({NOTIFY_READY}, queue)))
+    pg_notify('{CHANNEL}', concat({NOTIFY_WAKEUP}, '0 ', seq, ' ', queue))
 END IS NULL;
 
 -- name: tx_push_delayed
