@@ -90,6 +90,7 @@ struct pgsql_store {
     int64_t listener_expires_us; /* 0 = not registered */
     int64_t listener_hash;       /* of the registered queues */
     int64_t listener_position;   /* how many idle listeners preceded it at the last check */
+    bool has_left_work;          /* its last check left work to those listeners */
     int64_t registered_us;       /* when it registered */
     int64_t wait_ended_us;       /* a worker that stays busy for long after this unregisters */
 

@@ -130,6 +130,7 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
     jobq_watch *watch = wait->params->watch;
     int64_t row[POLL_COLUMNS], due_ms;
+    bool has_work;
     int rc = run_poll_query(store, wait, due_mark, row);
 
     /* A worker with very many queues lists them in a "watch", which is checked separately and sets
@@ -145,9 +146,13 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
     jobq__pgsql_end_due_scan(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                              row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
-    if (row[POLL_READY] || (watch && watch->is_due))
-        return JOBQ_WAIT_JOBS;
-    if (due_ms > 0 && due_ms <= row[POLL_NOW])
+    has_work =
+        row[POLL_READY] || (watch && watch->is_due) || (due_ms > 0 && due_ms <= row[POLL_NOW]);
+    /* A worker that only polls mostly sees work for which a listener has just been woken. It takes
+     * over only if its next check finds work too. */
+    store->has_left_work = has_work && !store->has_left_work && !store->listening &&
+                           store->listener_position == PG_MAX_LISTENING;
+    if (has_work && !store->has_left_work)
         return JOBQ_WAIT_JOBS;
 
     /* Each notification of a push has started a timer for fetching its job (wakeup.c). No job is
