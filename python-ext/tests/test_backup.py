@@ -180,3 +180,25 @@ def test_a_plain_dump_works_in_the_database_of_another_user(store: str, dsn: str
         queue.push("note", "direct")
         drain(queue, ran, ["default"])
     assert sorted(ran) == ["direct", "dumped", "grouped", "in a transaction"]
+
+
+@pytest.mark.parametrize("store", ["mariadb"])
+@pytest.mark.parametrize("group", [None, "tenant"])
+def test_a_running_application_pushes_after_a_restore_without_routines(
+    store: str, dsn: str, group: str | None, tmp_path: Path
+) -> None:
+    def handle_request(queue: Queue) -> None:
+        with closing(open_database(dsn).connection) as connection:
+            queue.using(connection).push("note", group=group)
+            connection.commit()
+
+    name = urlsplit(dsn).path[1:]
+    with Queue(dsn) as queue:
+        handle_request(queue)
+        restore = back_up_mariadb(dsn, tmp_path / "backup")
+        with closing((administrator := open_database(dsn)).connection):
+            administrator.execute(f"DROP DATABASE {name}")
+            administrator.execute(f"CREATE DATABASE {name}")
+        restore()
+        handle_request(queue)
+        assert queue.stats("default").backlog == 2

@@ -12,12 +12,15 @@ CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(
 
 -- name: tx_database_get
 -- Identifies the connection's database. The schema version is kept in a table's comment. MAX()
--- makes the query return a row even if that table does not exist.
+-- makes the query return a row even if that table does not exist. A restored dump may lack the
+-- routines. It then has no version either, so that the caller creates them.
 SELECT {database_id} AS id,
     SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS version,
     CONCAT(IFNULL(DATABASE(), '(none)'), ' on ', @@hostname, ':', @@port) AS name
 FROM information_schema.tables
-WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
+WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control'
+    AND EXISTS (SELECT 1 FROM information_schema.routines
+                WHERE routine_schema = DATABASE() AND routine_name = 'jobqueue_push_simple');
 
 -- name: push_function_is_usable
 -- Returns 1 if the function jobqueue_push exists and binary logging is off or row-based. With any
