@@ -13,7 +13,7 @@
  *
  * If 7 does not react, 8 fetches and acknowledges after 45 ms.
  *
- * The key 0 chooses nobody. The listeners then only follow their order, and the first is due at once.
+ * The key 0 chooses nobody. The listeners then follow their order, and the first is due at once.
  */
 #include <stdlib.h>
 #include <string.h>
