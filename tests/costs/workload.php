@@ -31,8 +31,10 @@ function drain(Queue $queue, int $jobs, int $margin, int $prefetch): void
     }
 }
 
-[$margin, $pushes, $bulkPushes, $singleJobs, $batchedJobs, $limitedJobs]
-    = array_map(intval(...), array_slice($argv, 2));
+[$margin, $pushes, $bulkPushes, $singleJobs, $batchedJobs, $limitedJobs] = array_map(
+    intval(...),
+    array_slice($argv, 2),
+);
 $queue = new Queue($argv[1]);
 $queue->pushMany(array_fill(0, 4 * $margin, ['noop', PAYLOAD]));
 for ($i = -$margin; $i < $pushes; $i++) {
