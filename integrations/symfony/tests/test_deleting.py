@@ -22,7 +22,7 @@ def test_the_copy_of_a_deleted_job_can_be_removed(app):
     app.work_until_empty("async")
     assert "1 deleted" in delete(app, "--tag=user:1")
     assert app.count("failed") == 1
-    app.console("messenger:failed:remove", "--all", "--force")
+    app.console("messenger:failed:remove", "--all", "--force").output()
     assert app.count("failed") == 0
 
 
