@@ -160,5 +160,8 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     /* If the reply is lost, the commit may have happened, so its outcome is reported as unknown. */
     rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,
                           &args, PG_REPORT_UNKNOWN, &rows);
-    return rc ? rc : jobq__pgsql_free_rows(&rows, read_commit_result(rows.res, commit));
+    if (rc != 0)
+        return rc;
+    jobq__pgsql_receive_own_wakeups(store);
+    return jobq__pgsql_free_rows(&rows, read_commit_result(rows.res, commit));
 }

@@ -50,6 +50,8 @@ static int maintain(pgsql_store *store, jobq_maintenance *params)
     rc = jobq__pgsql_run_integers(store, SQL_MAINTAIN, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
+    if (row[HANDLED] > 0)
+        jobq__pgsql_receive_own_wakeups(store);
     params->now_ms = row[NOW];
     params->handled = (size_t)row[HANDLED];
     params->next_due_ms = row[NEXT_DUE];

@@ -117,6 +117,7 @@ struct pgsql_store {
     /* wakeup.c: the wakeups that were received and not yet acknowledged. */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS];
     size_t wakeup_count;
+    bool discarded_notification; /* the next wait must therefore begin with a check */
 
     int64_t control_version;    /* the last seen count of pauses, restarts and cancel requests */
     int64_t ownerless_check_us; /* when maintenance last looked for jobs of deleted workers */
@@ -169,6 +170,8 @@ const char *jobq__pgsql_wakeup_queue(const char *payload);
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload);
 /* Stops that timer, because a listener has acknowledged the wakeup. */
 void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload);
+/* Reads the wakeups that this connection has sent to itself by making jobs ready. */
+void jobq__pgsql_receive_own_wakeups(pgsql_store *store);
 /* Returns when the first timer is due, or INT64_MAX if there is none. */
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store);
 /* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */

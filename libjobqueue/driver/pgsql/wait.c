@@ -81,7 +81,7 @@ static bool can_skip_first_check(const pgsql_store *store, const pgsql_wait *wai
 
     if (jobq__pgsql_awaits_job(wait) || jobq__pgsql_has_control_changed(store, wait->params))
         return false;
-    if (!is_registered || registered_recently)
+    if (!is_registered || registered_recently || store->discarded_notification)
         return false;
     return jobq__pgsql_are_known_empty(store, wait->params, now_us);
 }

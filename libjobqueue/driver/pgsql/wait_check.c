@@ -106,6 +106,7 @@ static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t du
     /* Watches share one placeholder queue, but cannot stand in for each other. */
     store->listener_position =
         wait->params->watch ? 0 : jobq__min(row[POLL_LISTENER_POSITION], PG_MAX_LISTENING);
+    store->discarded_notification = false;
     if (registering)
         record_registration(store, wait);
     return 0;

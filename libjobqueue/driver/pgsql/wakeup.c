@@ -65,6 +65,26 @@ void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload)
             remove_at(store, i);
 }
 
+/* A worker that promotes or admits a job is often the chosen listener, and fetches without waiting
+ * first. That fetch must acknowledge the wakeup, or the next listener would take over in vain. */
+void jobq__pgsql_receive_own_wakeups(pgsql_store *store)
+{
+    PGnotify *notification;
+
+    while ((notification = PQnotifies(store->conn)) != NULL) {
+        const char type = notification->extra[0];
+        const char *payload = notification->extra + 1;
+        const bool is_own =
+            type == PG_NOTIFY_WAKEUP && strtoll(payload, NULL, 10) == store->listener_key;
+
+        if (type == PG_NOTIFY_ACKNOWLEDGED)
+            jobq__pgsql_wakeup_cancel(store, payload);
+        else if (!is_own || !jobq__pgsql_wakeup_start(store, payload))
+            store->discarded_notification = true;
+        PQfreemem(notification);
+    }
+}
+
 /* Returns when the first timer is due on the monotonic clock, or INT64_MAX if there is none. */
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
 {
