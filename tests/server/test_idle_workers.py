@@ -76,6 +76,4 @@ def test_twenty_workers_make_few_more_calls_than_one(dsn, queue):
                 worker.wait()
     ratios = {kind: costs[WORKERS][kind] / costs[1][kind] for kind in KINDS}
     assert max(ratios["plain"], ratios["grouped"]) <= 2, costs
-    # PostgreSQL is known to miss this bound (doc/internals/performance.md).
-    if not dsn.startswith("postgres"):
-        assert ratios["delayed"] <= 3, costs
+    assert ratios["delayed"] <= 3, costs

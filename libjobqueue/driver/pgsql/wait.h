@@ -29,6 +29,14 @@ enum { PG_MAX_LISTENING = 8 };
 /* Where one listener is enough, each reacts this much later than the one before it. */
 enum { PG_DELAY_PER_POSITION_US = 25000 };
 
+/* Every listener knows when the next delayed job or round is due, but one is enough for it. The
+ * others check this much later, and normally find that it has been done. Nothing cancels these
+ * checks, so their delays grow quadratically: a late one covers many jobs. */
+static inline int64_t jobq__pgsql_check_delay_us(const pgsql_store *store)
+{
+    return store->listener_position * store->listener_position * PG_DELAY_PER_POSITION_US;
+}
+
 /* A client that waits for a job registers for notifications as if for a queue whose name is this
  * byte plus the job's id. No real queue name starts with it. */
 enum { PG_JOB_PREFIX = '\x02' };

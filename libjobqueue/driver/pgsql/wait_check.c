@@ -123,6 +123,19 @@ static int64_t next_due_ms(const jobq_wait *params, const int64_t row[POLL_COLUM
     return delayed_ms;
 }
 
+/* Whether a round or a delayed job needs this worker now. A job that has only just become due is
+ * left to the listeners before it. */
+static bool has_due_work(const pgsql_store *store, const jobq_wait *params,
+                         const int64_t row[POLL_COLUMNS])
+{
+    const int64_t delay_ms = store->listening ? jobq__pgsql_check_delay_us(store) / 1000 : 0;
+
+    if (row[POLL_COORDINATE_AT] > 0 && row[POLL_COORDINATE_AT] <= row[POLL_NOW])
+        return true;
+    return params->queue_count > 0 && row[POLL_NEXT_DELAYED] > 0 &&
+           row[POLL_NEXT_DELAYED] + delay_ms <= row[POLL_NOW];
+}
+
 /* Queries the store for work, and sets *due_us_out to when more is due. Returns
  * JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if nothing was
  * found, or an error. */
@@ -148,7 +161,7 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
                              row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
     has_work =
-        row[POLL_READY] || (watch && watch->is_due) || (due_ms > 0 && due_ms <= row[POLL_NOW]);
+        row[POLL_READY] || (watch && watch->is_due) || has_due_work(store, wait->params, row);
     /* A worker that only polls mostly sees work for which a listener has just been woken. It takes
      * over only if its next check finds work too. */
     store->has_left_work = has_work && !store->has_left_work && !store->listening &&

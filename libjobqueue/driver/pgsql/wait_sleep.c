@@ -124,15 +124,10 @@ static int wait_for_descriptors(const pgsql_store *store, const pgsql_wait *wait
     return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
 }
 
-/* Every listener knows when the next delayed job or round is due, but one is enough for it. The
- * others check later, and normally find that it has been done. Nothing cancels these checks, so
- * their delays grow quadratically: a late one covers many jobs. */
 static void schedule_check_in_turn(const pgsql_store *store, pgsql_timers *timers, int64_t at_us)
 {
-    const int64_t position = store->listener_position;
-
     timers->next_check_us =
-        jobq__min(timers->next_check_us, at_us + position * position * PG_DELAY_PER_POSITION_US);
+        jobq__min(timers->next_check_us, at_us + jobq__pgsql_check_delay_us(store));
 }
 
 void jobq__pgsql_defer_due_time(const pgsql_store *store, pgsql_timers *timers)
