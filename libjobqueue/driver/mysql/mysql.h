@@ -27,8 +27,7 @@ static inline int64_t saturating_increment(int64_t value)
 /* ---- tables and stored routines (schema.c) --------------------------------------------------- */
 
 enum { MYSQL_TABLE_COUNT = 12 };
-#define PROCEDURES_MISSING \
-    "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
+#define PROCEDURES_MISSING "stored procedures for transactional statements are missing"
 #define PROCEDURES_ADVICE \
     "grant CREATE ROUTINE, ALTER ROUTINE and EXECUTE on the database, and run `jobqueue migrate`"
 
