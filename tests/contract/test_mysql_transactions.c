@@ -257,7 +257,7 @@ static void test_missing_routine_privilege(void **state)
     assert_ok(jobq__store_push(restricted, &item, 1));
     jobq__batch_reset(&statements);
     assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
-    assert_error_contains("jobqueue_push");
+    assert_error_contains("stored procedures for transactional statements are missing");
     assert_error_contains("CREATE ROUTINE");
     {
         jobq__store *original = store;
