@@ -20,7 +20,7 @@ enum {
      * the claim among themselves. */
     WAIT_MS = 100,
     TIMEOUT_MS = 10000, /* when to give up */
-    MAX_PAUSE_MS = 16   /* the longest sleep between two tries */
+    PAUSE_MS = 16       /* the longest sleep between the first tries */
 };
 
 /* The result of a try that must be repeated. The store returns this code both for a lost claim and
@@ -92,6 +92,15 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     return commit_or_release(txn, &read);
 }
 
+/* Sleeps between two tries. A caller that waits for a locked key takes the claim with each try, and
+ * would keep the workers from their rounds if its pauses did not grow. */
+static void back_off(int64_t waited_ms)
+{
+    const uint64_t max_ms = (uint64_t)(PAUSE_MS + waited_ms / 8);
+
+    jobq__fd_wait(/* only sleep */ -1, 1 + (int64_t)(jobq__rng_u64() % max_ms));
+}
+
 int jobq__txn_run(jobq__store *store, jobq_slice queue,
                   void (*change)(jobq__txn *txn, void *user_data), void *user_data)
 {
@@ -113,7 +122,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
          * total wait before it uses force again. */
         if (force)
             force_at_ms = now_ms + (now_ms - started_ms);
-        jobq__fd_wait(/* only sleep */ -1, 1 + (int64_t)(jobq__rng_u64() % MAX_PAUSE_MS));
+        back_off(now_ms - started_ms);
     }
 
     return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
