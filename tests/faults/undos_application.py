@@ -22,6 +22,7 @@ from steps_application import QUEUES, STUCK_SECONDS, StepsApplication, main, unt
 
 from jobqueue import (
     ActionIncomplete,
+    FlowInfo,
     Job,
     JobInfo,
     NotFound,
@@ -186,7 +187,7 @@ class UndosApplication(StepsApplication):
     def drain(self, queue: Queue) -> None:
         def unfinished() -> set[str]:
             jobs = list_jobs(queue, "waiting") + list_jobs(queue, "reserved")
-            flows = [flow for flow in queue.flows(limit=1000) if flow.finished_at is None]
+            flows = [flow for flow in queue.flows(limit=1000) if must_still_finish(queue, flow)]
             return {job.id for job in jobs} | {flow.id for flow in flows}
 
         streak, fewest, since = 0, float("inf"), time.monotonic()
@@ -227,6 +228,14 @@ class UndosApplication(StepsApplication):
                     if random.random() < 0.5 and queue.retry(id):
                         continue
                 cancel_unless_ended(queue, id)
+
+
+def must_still_finish(queue: Queue, flow: FlowInfo) -> bool:
+    """A batch of orders waits for its cancelled members until they are retried or deleted."""
+    if flow.name == "order" and flow.state == "running" and flow.pending > 0:
+        dead = [job for job in list_jobs(queue, "dead") if job.flow_id == flow.id]
+        return flow.pending != sum(job.reason == "cancelled" for job in dead)
+    return flow.finished_at is None
 
 
 def pending_undos(queue: Queue, id: str, steps: list[StepInfo]) -> list[str]:
