@@ -23,6 +23,9 @@ MAIN_TESTS=(
     tests/server/test_{api,http}.py
 )
 
+# This slow test of the server suite runs alone. On busy processors, more workers see a job before one has taken it.
+IDLE_WORKERS_TEST=tests/server/test_idle_workers.py
+
 SPEED=all   # which tests of a suite to run: fast, slow or all; tests/run-test applies it
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
@@ -47,7 +50,8 @@ suite_files() (
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | dashboard | package) ls tests/"$1"/*.bats ;;
-        docs | interop | faults | compatibility | combinations | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
+        docs | interop | faults | compatibility | combinations | fpm | frameworks) ls tests/"$1"/test_*.py ;;
+        server) printf '%s\n' tests/server/test_*.py | grep -vxF "$IDLE_WORKERS_TEST" ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
@@ -250,6 +254,7 @@ run_suites() {
         [[ $suite =~ ^(dashboard|package)$ ]] || concurrent+=("$suite")
     done
     run_together "$TEST_JOBS" "${concurrent[@]}"
+    [[ " $* " != *' server '* || $SPEED = fast ]] || run_together 1 "$IDLE_WORKERS_TEST"
     # The browser keeps the processors busy, which would disturb the tests that measure time.
     [[ " $* " != *' dashboard '* ]] || SPEED=all run_together 1 dashboard
     [[ " $* " != *' package '* ]] || SPEED=all run_together "$(nproc)" package
