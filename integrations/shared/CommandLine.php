@@ -50,8 +50,9 @@ final class CommandLine
         private readonly string $program,
         private readonly string $storeOption,
     ) {
-        if ($input instanceof ArgvInput) {
-            $this->parse($input->getRawTokens());
+        $tokens = self::tokensOf($input);
+        if ($tokens !== null) {
+            $this->parse($tokens);
         } else {
             // The call comes from code, such as Artisan::call(), so there is no command line to parse.
             /** @var list<scalar> $arguments */
@@ -60,14 +61,30 @@ final class CommandLine
         }
     }
 
+    /** @return list<string>|null the unparsed command line, or null if the input has none */
+    public static function tokensOf(InputInterface $input): ?array
+    {
+        if (method_exists($input, 'getRawTokens') && $input instanceof ArgvInput) {
+            return $input->getRawTokens();
+        }
+
+        // Symfony 6.4 lacks that method, so only the process's own command line is available.
+        /** @var list<string> $argv */
+        $argv = $_SERVER['argv'] ?? [];
+        $isOwn = $input instanceof ArgvInput && (string) $input === (string) new ArgvInput($argv);
+
+        return $isOwn ? array_slice($argv, 1) : null;
+    }
+
     /** Given the input of the framework's help command, returns whether its subject is `jobqueue`. */
     public static function isSubjectOfHelp(InputInterface $input): bool
     {
-        if (!($input instanceof ArgvInput) || !extension_loaded('jobqueue')) {
+        $tokens = self::tokensOf($input);
+        if ($tokens === null || !extension_loaded('jobqueue')) {
             return false;
         }
 
-        return $input->getFirstArgument() === 'jobqueue' || $input->getRawTokens() === ['help', 'jobqueue'];
+        return $input->getFirstArgument() === 'jobqueue' || $tokens === ['help', 'jobqueue'];
     }
 
     public function command(): string

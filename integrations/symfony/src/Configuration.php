@@ -41,7 +41,7 @@ final class Configuration
             ->children()
             ->arrayNode('job_log_channels')
             ->info('The Monolog channels to copy to job logs, in addition to "app"')
-            ->stringPrototype();
+            ->scalarPrototype();
         self::defineDashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
     }
 
@@ -58,7 +58,7 @@ final class Configuration
             ->isRequired()
             ->requiresAtLeastOneElement()
             ->performNoDeepMerging()
-            ->stringPrototype();
+            ->scalarPrototype();
         $pool->arrayNode('weights')->info('One for each transport')->performNoDeepMerging()->integerPrototype();
         $pool->integerNode('processes')->min(1);
         foreach (['max_processes', 'max_memory', 'limit', 'failure_limit'] as $name) {
@@ -83,11 +83,11 @@ final class Configuration
      */
     private static function defineLimit(NodeBuilder $limit): void
     {
-        $limit->stringNode('transport')->isRequired();
-        $limit->stringNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
-        $limit->stringNode('name')->info('The class of the messages to limit');
-        $limit->stringNode('tag');
-        $limit->stringNode('arg');
+        $limit->scalarNode('transport')->isRequired();
+        $limit->scalarNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
+        $limit->scalarNode('name')->info('The class of the messages to limit');
+        $limit->scalarNode('tag');
+        $limit->scalarNode('arg');
         foreach (['concurrency', 'rate', 'weight'] as $name) {
             $limit->integerNode($name)->min(1);
         }
@@ -99,20 +99,20 @@ final class Configuration
     private static function defineDashboard(NodeBuilder $dashboard): void
     {
         $dashboard
-            ->stringNode('transport')
+            ->scalarNode('transport')
             ->info('Whose store is shown; by default the first jobqueue transport')
             ->defaultNull();
         $dashboard
-            ->stringNode('view_role')
+            ->scalarNode('view_role')
             ->info('If null, access is denied outside the environment "dev"')
             ->defaultNull();
         $dashboard
-            ->stringNode('change_role')
+            ->scalarNode('change_role')
             ->info('If null, access is read-only outside the environment "dev"')
             ->defaultNull();
         $dashboard->booleanNode('hide_payloads')->defaultFalse();
         $dashboard
-            ->stringNode('logger')
+            ->scalarNode('logger')
             ->info('The service that logs changes; by default they go to the error log of PHP')
             ->defaultValue('jobqueue.audit_log');
     }

@@ -9,7 +9,6 @@ use JobQueue\Shared\CommandLine;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
-use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Input\InputArgument;
 use Symfony\Component\Console\Input\InputInterface;
 use Symfony\Component\Console\Input\InputOption;
@@ -35,7 +34,7 @@ final class ConsoleCommand extends Command
 
     protected function execute(InputInterface $input, OutputInterface $output, mixed ...$arguments): int
     {
-        if (!($input instanceof ArgvInput)) {
+        if (CommandLine::tokensOf($input) === null) {
             // Only a real command line can pass on options that Symfony does not know. This throws for any other input
             // that has one, instead of dropping the option.
             $input->bind($this->getDefinition());

@@ -14,12 +14,13 @@ use JobQueue\Symfony\Pool\ApplicationFiles;
 use JobQueue\Symfony\Pool\PoolPlanner;
 use JobQueue\Symfony\Pool\PoolRunner;
 use JobQueue\Symfony\Pool\PoolSettings;
-use Symfony\Component\Console\Application;
-use Symfony\Component\Console\Attribute\Argument;
 use Symfony\Component\Console\Attribute\AsCommand;
-use Symfony\Component\Console\Attribute\Option;
+use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Console\Exception\InvalidOptionException;
+use Symfony\Component\Console\Input\InputArgument;
+use Symfony\Component\Console\Input\InputInterface;
+use Symfony\Component\Console\Input\InputOption;
 use Symfony\Component\Console\Output\OutputInterface;
 use Symfony\Component\Console\Style\SymfonyStyle;
 use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
@@ -35,8 +36,69 @@ use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
  * @internal
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
-final class WorkCommand
+final class WorkCommand extends Command
 {
+    /** The type and description of each option that sets a property of PoolSettings. */
+    private const POOL_OPTIONS = [
+        'processes' => ['integer', 'Number of child processes (1 if omitted)'],
+        'max-processes' => [
+            'integer',
+            'Add child processes up to this number while messages are waiting; 0 keeps the number fixed',
+        ],
+        'scale-down-after' => [
+            'duration',
+            'Idle seconds after which an added child process is removed (30 if omitted)',
+        ],
+        'weights' => [
+            'string',
+            'One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order',
+        ],
+        'timeout' => ['duration', 'Seconds that one message may take; 0 is unlimited'],
+        'limit' => ['integer', 'Stop after this many messages in one child; 0 is unlimited'],
+        'failure-limit' => ['integer', 'Stop after this many failures in one child; 0 is unlimited'],
+        'time-limit' => ['duration', 'Stop after this many seconds; 0 is unlimited'],
+        'memory-limit' => [
+            'string',
+            'Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited',
+        ],
+        'max-memory' => ['integer', 'Kill a handler whose process uses more than this many megabytes; 0 is unlimited'],
+        'stop-when-empty' => ['flag', 'Stop when no message is ready, without waiting for delayed ones'],
+        'sleep' => [
+            'duration',
+            'Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)',
+        ],
+        'drain' => ['duration', 'Seconds that running messages may continue after a stop request; 0 is unlimited'],
+        'long-wait' => [
+            'duration',
+            'Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never',
+        ],
+        'lease' => ['duration', 'Seconds after which the messages of a killed worker return (30 if omitted)'],
+        'bus' => ['string', 'Dispatch to this bus instead of the one that sent the message'],
+        'reset' => ['negatable', 'Reset the container\'s services after each message'],
+        'preload' => [
+            'negatable',
+            'Boot the application once and fork it (if omitted, unless it connects while booting), ' .
+            'instead of booting it in each child',
+        ],
+        'prefetch' => [
+            'negatable',
+            'Reserve messages in advance (if omitted, unless the application has a batch handler)',
+        ],
+        'ready-file' => ['string', 'A file that exists while the worker accepts messages, for readiness probes'],
+        'rolling-restart' => [
+            'flag',
+            'After messenger:stop-workers, start the new code at once while running messages finish',
+        ],
+    ];
+
+    private const SHORTCUTS = [
+        'limit' => 'l',
+        'failure-limit' => 'f',
+        'time-limit' => 't',
+        'memory-limit' => 'm',
+        'bus' => 'b',
+    ];
+
     /** @param Consumer|null $fallback runs messenger:consume if the extension is missing; null outside dev and test */
     public function __construct(
         private readonly PoolPlanner $planner,
@@ -45,104 +107,52 @@ final class WorkCommand
         private readonly Connections $connections,
         private readonly ?Consumer $fallback,
         private readonly ApplicationFiles $files,
-    ) {}
-
-    /**
-     * @param list<string> $receivers
-     * @param list<string> $excludeReceivers
-     * @param list<string> $queues
-     */
-    public function __invoke(
-        Application $console,
-        OutputInterface $output,
-        SymfonyStyle $io,
-        #[Argument(
+    ) {
+        parent::__construct();
+        $repeatable = InputOption::VALUE_REQUIRED | InputOption::VALUE_IS_ARRAY;
+        $this->addArgument(
+            'receivers',
+            InputArgument::IS_ARRAY,
             'Names of the transports to consume, highest priority first. ' .
                 'Without names, the configured pools are started',
-        )]
-        array $receivers = [],
-        #[Option('Consume all transports except the failure transports')] bool $all = false,
-        #[Option('With --all, a transport to leave out')] array $excludeReceivers = [],
-        #[Option('Number of child processes (1 if omitted)')] ?int $processes = null,
-        #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')]
-        ?int $maxProcesses = null,
-        #[Option('Idle seconds after which an added child process is removed (30 if omitted)')]
-        ?string $scaleDownAfter = null,
-        #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')]
-        ?string $weights = null,
-        #[Option('Seconds that one message may take; 0 is unlimited')] ?string $timeout = null,
-        #[Option('Stop after this many messages in one child; 0 is unlimited', shortcut: 'l')] ?int $limit = null,
-        #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
-        ?int $failureLimit = null,
-        #[Option('Stop after this many seconds; 0 is unlimited', shortcut: 't')] ?string $timeLimit = null,
-        #[Option('Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited', shortcut: 'm')]
-        ?string $memoryLimit = null,
-        #[Option('Kill a handler whose process uses more than this many megabytes; 0 is unlimited')]
-        ?int $maxMemory = null,
-        #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
-        #[Option(
-            'Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)',
-        )]
-        ?string $sleep = null,
-        #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')]
-        ?string $drain = null,
-        #[Option('Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never')]
-        ?string $longWait = null,
-        #[Option('Seconds after which the messages of a killed worker return (30 if omitted)')] ?string $lease = null,
-        #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
-        #[Option('Reset the container\'s services after each message')] ?bool $reset = null,
-        #[Option(
-            'Boot the application once and fork it (if omitted, unless it connects while booting), ' .
-                'instead of booting it in each child',
-        )]
-        ?bool $preload = null,
-        #[Option('Reserve messages in advance (if omitted, unless the application has a batch handler)')]
-        ?bool $prefetch = null,
-        #[Option('A file that exists while the worker accepts messages, for readiness probes')]
-        ?string $readyFile = null,
-        #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
-        bool $rollingRestart = false,
-        #[Option('Restart whenever the code or the configuration changes, for development')] bool $reload = false,
-        #[Option('Has no effect: a jobqueue transport always keeps its running messages reserved')]
-        bool|string $keepalive = false,
-        #[Option('Not supported: name one transport for each queue')] array $queues = [],
-    ): int {
-        $scaleDownAfter = self::seconds('--scale-down-after', $scaleDownAfter);
-        $timeout = self::seconds('--timeout', $timeout);
-        $timeLimit = self::seconds('--time-limit', $timeLimit);
-        $sleep = self::seconds('--sleep', $sleep);
-        $drain = self::seconds('--drain', $drain);
-        $longWait = self::seconds('--long-wait', $longWait);
-        $lease = self::seconds('--lease', $lease);
-        // Only the options that are on the command line override a pool's configuration.
-        $givenValues = array_filter(
-            compact(
-                'processes',
-                'maxProcesses',
-                'scaleDownAfter',
-                'weights',
-                'timeout',
-                'limit',
-                'failureLimit',
-                'timeLimit',
-                'memoryLimit',
-                'maxMemory',
-                'sleep',
-                'drain',
-                'longWait',
-                'lease',
-                'bus',
-                'reset',
-                'preload',
-                'prefetch',
-                'readyFile',
-            ),
-            static fn(mixed $value) => $value !== null,
         );
-        $givenFlags = array_filter(compact('stopWhenEmpty', 'rollingRestart'));
-        $givenOptions = $givenValues + $givenFlags;
+        $this->addOption('all', description: 'Consume all transports except the failure transports');
+        $this->addOption('exclude-receivers', null, $repeatable, 'With --all, a transport to leave out');
+        foreach (self::POOL_OPTIONS as $name => [$type, $description]) {
+            $mode = match ($type) {
+                'flag' => InputOption::VALUE_NONE,
+                'negatable' => InputOption::VALUE_NEGATABLE,
+                default => InputOption::VALUE_REQUIRED,
+            };
+            $this->addOption($name, self::SHORTCUTS[$name] ?? null, $mode, $description);
+        }
+        $this->addOption(
+            'reload',
+            description: 'Restart whenever the code or the configuration changes, for development',
+        );
+        $this->addOption(
+            'keepalive',
+            null,
+            InputOption::VALUE_OPTIONAL,
+            'Has no effect: a jobqueue transport always keeps its running messages reserved',
+            false,
+        );
+        $this->addOption('queues', null, $repeatable, 'Not supported: name one transport for each queue');
+    }
 
-        if (($processes ?? 1) < 1) {
+    protected function execute(InputInterface $input, OutputInterface $output, mixed ...$arguments): int
+    {
+        $io = new SymfonyStyle($input, $output);
+        /** @var list<string> $receivers */
+        $receivers = $input->getArgument('receivers');
+        /** @var list<string> $excludeReceivers */
+        $excludeReceivers = $input->getOption('exclude-receivers');
+        $all = (bool) $input->getOption('all');
+        $reload = (bool) $input->getOption('reload');
+        $givenOptions = self::givenPoolOptions($input);
+
+        $processes = $givenOptions['processes'] ?? 1;
+        if ($processes < 1) {
             throw new InvalidOptionException(
                 "--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.",
             );
@@ -152,13 +162,14 @@ final class WorkCommand
                 '--all cannot be combined with names of transports, and --exclude-receivers needs --all.',
             );
         }
-        if ($queues) {
+        if ($input->getOption('queues')) {
             throw new InvalidOptionException(
                 '--queues is not supported. Name one transport for each queue, or use messenger:consume.',
             );
         }
 
-        if ($this->fallback && !extension_loaded('jobqueue')) {
+        $console = $this->getApplication();
+        if ($console && $this->fallback && !extension_loaded('jobqueue')) {
             if ($reload) {
                 $io->getErrorStyle()->note('--reload needs the extension. Restart this command after a change.');
             }
@@ -182,7 +193,7 @@ final class WorkCommand
         }
 
         $pollingPools = array_filter($pools, $this->planner->isPollingPool(...));
-        if ($keepalive !== false) {
+        if ($input->getOption('keepalive') !== false) {
             $this->warnOfIgnoredKeepalive($io, $pollingPools);
         }
         // A polling pool looks for restart requests in all of the application's stores.
@@ -248,14 +259,36 @@ final class WorkCommand
         return $status;
     }
 
-    private static function seconds(string $option, ?string $duration): ?float
+    /**
+     * Returns only the options that are on the command line, because they override a pool's configuration.
+     *
+     * @return array<string, scalar> by name in camelCase
+     */
+    private static function givenPoolOptions(InputInterface $input): array
+    {
+        $given = [];
+        foreach (self::POOL_OPTIONS as $name => [$type]) {
+            /** @var scalar|null $value */
+            $value = $input->getOption($name);
+            if ($value === null || ($type === 'flag' && !$value)) {
+                continue;
+            }
+            $given[lcfirst(str_replace('-', '', ucwords($name, '-')))] = match ($type) {
+                'integer' => filter_var($value, FILTER_VALIDATE_INT, FILTER_NULL_ON_FAILURE) ??
+                    throw new InvalidOptionException("--$name must be an integer, got \"$value\"."),
+                'duration' => self::seconds("--$name", (string) $value),
+                default => $value,
+            };
+        }
+
+        return $given;
+    }
+
+    private static function seconds(string $option, string $duration): float
     {
         try {
-            return match (true) {
-                $duration === null => null,
-                is_numeric($duration) => (float) $duration, // works without the extension
-                default => WorkerInternals::parseDuration($option, $duration),
-            };
+            // A plain number also works without the extension.
+            return is_numeric($duration) ? (float) $duration : WorkerInternals::parseDuration($option, $duration);
         } catch (\ValueError $e) {
             throw new InvalidOptionException($e->getMessage());
         }
