@@ -222,7 +222,8 @@ final class ProductionSite extends Benchmark
         if ($this->side === 'jobqueue') {
             /* jobqueue:install would change the skeleton, which the tests share. */
             $defaults = "require base_path('vendor/jobqueue/laravel/config/jobqueue.php')";
-            $config = $this->evaluate("echo json_encode(['jobqueue' => $defaults]);");
+            $replaces = "['replaces' => [config('queue.default')]]";
+            $config = $this->evaluate("echo json_encode(['jobqueue' => $replaces + $defaults]);");
             file_put_contents("$this->storage/config.json", $config);
         }
         $this->execute($this->artisan('migrate', '--force'));
@@ -262,9 +263,8 @@ final class ProductionSite extends Benchmark
                     'DB_DATABASE=jobqueue',
                     'DB_USERNAME=jobqueue',
                 ],
-            ...$this->side === 'stock'
-                ? ["QUEUE_CONNECTION=$store"]
-                : ['QUEUE_CONNECTION=jobqueue', 'QUEUE_FAILED_DRIVER=jobqueue', "JOBQUEUE_STORE=$store"],
+            "QUEUE_CONNECTION=$store",
+            "JOBQUEUE_STORE=$store",
         ];
     }
 }

@@ -19,7 +19,7 @@ from job_data.shops import ENVIRONMENTS, Shop, install
 ALL = "php", "python", "laravel", "symfony", "django", "celery"
 PHP = "php", "laravel", "symfony"
 OWN_WORKERS = "laravel_queue_work", "symfony_consume"
-OWN_FAILURE_RECORDS = "laravel_failure_table", "symfony_failure_table", "symfony_failure_queue"
+OWN_FAILURE_RECORDS = "symfony_failure_table", "symfony_failure_queue"
 CHAINS_ARE_FLOWS = "php", "python", "django"
 STORES = "sqlite", "redis", "postgres", "mariadb"
 
@@ -542,7 +542,7 @@ def deletion_of_single_jobs(shop, selector):
 
 
 # A message that Symfony has moved to its own table is no longer a job.
-@by_each_selector(("laravel_failure_table", "symfony_failure_queue"))
+@by_each_selector(("symfony_failure_queue",))
 class TestDeletionOfSingleJobs:
     @pytest.fixture
     def shop(self, given, selector):

@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("JOBQUEUE_BUILD", ROOT / "build"))
 PHP = BUILD / "frameworks-php"
 FILES = "test_isolation.py", "test_transactions.py", "test_dead_jobs.py", "test_retry_commands.py"
-FILES += "test_fallback.py", "horizon/test_horizon.py"
+FILES += "test_fallback.py", "test_switching.py", "horizon/test_horizon.py"
 
 
 def test_laravel_13():

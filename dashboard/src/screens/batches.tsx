@@ -104,7 +104,7 @@ export function BatchScreen({ id }: { id: string }) {
                             <Notice tone="warning">
                                 The jobs of a cancelled batch cannot be retried here, because those
                                 that check for the cancellation would do nothing. Dispatch a new
-                                batch, or run queue:retry-batch with --force.
+                                batch, or run queue:retry-batch.
                             </Notice>
                         )}
                         <Card title="Progress" padded>

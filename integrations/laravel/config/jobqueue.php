@@ -1,11 +1,15 @@
 <?php
 
-// The settings of the "jobqueue" queue connection, its workers and its dashboard. Durations are in seconds.
+// The settings of jobqueue's connections, workers and dashboard. Durations are in seconds.
 
 // SQLite has one writer at a time, so jobs that run in parallel can fail with "database is locked".
 $usesSqlite = env('DB_CONNECTION') === 'sqlite';
 
 return [
+    // The connections of config/queue.php that use jobqueue. List the QUEUE_CONNECTION of production.
+    // Run their earlier jobs with: php artisan queue:work NAME-old
+    'replaces' => [],
+
     // Where jobs are kept. "database" and "redis" use the default connection in config/database.php, and
     // "database:NAME" and "redis:NAME" another one. "sqlite" is the file database/jobqueue.sqlite.
     // The jobs of an SQLite connection are in a file next to its database, such as database.sqlite-jobqueue.
@@ -14,21 +18,17 @@ return [
     // A connection string, such as redis://host:6379/2. If set, it is used instead of "store".
     'dsn' => env('JOBQUEUE_DSN'),
 
-    // The queue of jobs that name none.
+    // The queue of jobs that name none. A replaced connection keeps its own.
     'queue' => 'default',
 
     // If the store is a database connection, a dispatch commits or rolls back with its transaction.
     // With any other store, set this to true to dispatch after the commit.
     'after_commit' => false,
 
-    // Connections of config/queue.php whose new and retried jobs go here instead, such as ['redis'].
-    // Run their remaining jobs with: php artisan queue:work redis-old
-    'replaces' => [],
-
     // The pools of processes that "php artisan jobqueue:start" runs.
     'pools' => [
         'default' => [
-            'queues' => ['default'],
+            'queues' => null, // such as ['high', 'default']; null is the connection's default queue
             'processes' => 1,
             'max_processes' => $usesSqlite ? 1 : 3,
             'tries' => 1,
@@ -55,7 +55,7 @@ return [
     // How long a completed job is kept in full. With 0, the dashboard still lists the summaries of recent jobs.
     'keep_done' => 0,
 
-    // How long a failed job is kept, such as 7 * 86400. 0 keeps it until you retry or delete it.
+    // How long the dashboard keeps a failed job, such as 7 * 86400. 0 keeps it until you retry or delete it.
     'keep_dead' => 0,
 
     // Whether the last lines that a job logs are stored with each attempt.

@@ -34,7 +34,7 @@ class Batches extends DatabaseBatchRepository
     public static function refusal(string $batchId): string
     {
         return 'its batch is cancelled; dispatch a new batch or, if the jobs do not check for that, run ' .
-            "\"php artisan queue:retry-batch $batchId --force\"";
+            "\"php artisan queue:retry-batch $batchId\"";
     }
 
     public function cancel(string $batchId, ...$arguments)

@@ -11,6 +11,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\QueryException;
 use Illuminate\Http\Response;
 use Illuminate\Support\Str;
+use JobQueue\State;
 
 /**
  * The dashboard's API for Bus::batch(), whose batches Laravel keeps outside the store.
@@ -79,17 +80,18 @@ final class DashboardBatches
     private function failedJob(string $id): array
     {
         $row = $this->app['queue.failer']->find($id);
+        $state = $row ? Queue::of($this->app, $row->connection)?->native()->find($id)?->state : null;
+        $isDead = $state === State::Dead;
 
         return [
             'id' => $id,
             'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
             'error' => match (true) {
-                $row === null => null, // The job has been retried or deleted.
+                $row === null || ($state && !$isDead) => null, // The job has been retried or deleted.
                 $this->hidesErrors => 'Hidden',
                 default => mb_scrub(Str::before($row->exception, "\n")),
             },
-            // Only a failed job that was read from jobqueue's own store (a "dead" job) has a reason. See FailedJobs.
-            'is_dead' => isset($row->reason),
+            'is_dead' => $isDead,
         ];
     }
 

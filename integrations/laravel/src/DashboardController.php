@@ -56,7 +56,7 @@ final class DashboardController
         $settings = $this->settings->dashboard();
         $hidesPayloads = (bool) ($settings['hide_payloads'] ?? false);
         $dashboard = new Dashboard(
-            $this->app['queue']->connection(Settings::CONNECTION)->native(),
+            $this->app['queue']->connection($this->settings->mainConnection())->native(),
             readOnly: !$mayChange,
             hidePayloads: $hidesPayloads,
         );

@@ -34,7 +34,7 @@ final class DeadJob extends Base implements JobContract
             RecordedException::applyTrace($this->error, $info->lastError);
         }
         $this->container = $container;
-        $this->connectionName = $connection;
+        $this->connectionName = Payload::connectionOf($info) ?? $connection;
         $this->queue = $info->queue;
     }
 
@@ -86,8 +86,25 @@ final class DeadJob extends Base implements JobContract
         return $this->info->id;
     }
 
+    /** Replaces any earlier row in failed_jobs, because the store may report a dead job more than once. */
+    public function fail($e = null, ...$arguments)
+    {
+        $failer = $this->container->make('queue.failer');
+        if ($failer instanceof FailedJobTable && !$this->failed) {
+            rescue(fn() => $failer->forgetRows([(string) $this->uuid()]));
+        }
+        try {
+            parent::fail($e, ...$arguments);
+        } finally {
+            $this->container->make(TransactionGuard::class)->afterRecordingFailure();
+        }
+    }
+
+    /** Laravel stores this in failed_jobs, so it names the dead job. */
     public function getRawBody(...$arguments): string
     {
-        return (string) Payload::envelopeOf($this->info);
+        $link = [Job::DEAD_ID_FIELD => $this->info->id, Job::DEAD_QUEUE_FIELD => $this->queue];
+
+        return Payload::encodeFailed($link + (array) json_decode(Payload::envelopeOf($this->info)), $this->info->id);
     }
 }

@@ -5,9 +5,11 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Bus\BatchRepository;
 use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\JobInfo;
 use JobQueue\State;
 
@@ -89,7 +91,7 @@ final class DeadJobActions
             // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
             return !$wasDeleted;
         }
-        $this->retry($id);
+        $this->retry($info);
 
         return true;
     }
@@ -106,13 +108,25 @@ final class DeadJobActions
     }
 
     /**
-     * Requeues a dead job. Returns false if the job is not dead.
+     * Requeues a job if it is dead. As in Laravel, that includes a job of a cancelled batch (see Batches).
      *
      * @throws ActionIncomplete the store refuses, for example because a queued job has the same unique key
      */
-    public function retry(string $id): bool
+    private function retry(JobInfo $info): void
     {
-        return self::ifDead(fn() => $this->driver->native()->retry($id, state: State::Dead));
+        $native = $this->driver->native();
+        $batchId = JobOptions::batchIdOf((string) Payload::envelopeOf($info));
+        $isRefused = $batchId && app(BatchRepository::class)->find($batchId)?->cancelled();
+        if ($isRefused) {
+            QueueInternals::refuseBatchRetries($native, $batchId, null);
+        }
+        try {
+            self::ifDead(fn() => $native->retry($info->id, state: State::Dead));
+        } finally {
+            if ($isRefused) {
+                QueueInternals::refuseBatchRetries($native, $batchId, Batches::refusal($batchId));
+            }
+        }
     }
 
     /**

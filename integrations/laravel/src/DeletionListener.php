@@ -105,7 +105,7 @@ final class DeletionListener
     private function deleteFailedRows(array $uuids): void
     {
         $failer = $this->app->make('queue.failer');
-        if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
+        if ($failer instanceof FailedJobTable) {
             $failer->forgetRows($uuids);
 
             return;

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Query\Builder;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
@@ -47,9 +48,22 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     /** Deletes only the rows, and leaves the jobs in the store. */
     public function forgetRows(array $uuids): void
     {
-        if ($this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table)) {
+        if ($this->hasTable()) {
             $this->getTable()->whereIn('uuid', $uuids)->delete();
         }
+    }
+
+    public function hasTable(): bool
+    {
+        return $this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table);
+    }
+
+    /** Selects the row that a job has now, and not one that a later failure inserts with the same UUID. */
+    public function currentRow(string $uuid): Builder
+    {
+        $key = $this->getTable()->useWritePdo()->where('uuid', $uuid)->value('id');
+
+        return $this->getTable()->useWritePdo()->where('id', $key);
     }
 
     public function flush($hours = null, ...$arguments)
@@ -145,9 +159,11 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     {
         $refusals = [];
         $forgetEach = function () use ($connection, $ids, $dryRun, &$refusals): void {
+            // The row's connection may have been removed from `replaces` since the failure.
+            $driver = Queue::of($this->app, $connection) ?? Queue::of($this->app, Settings::CONNECTION);
             foreach ($ids as $key => $id) {
                 try {
-                    Queue::of($this->app, $connection)?->deadJobActions()->delete($id, $dryRun);
+                    $driver?->deadJobActions()->delete($id, $dryRun);
                 } catch (ActionIncomplete $e) {
                     $refusals[$key] = $e;
                 }

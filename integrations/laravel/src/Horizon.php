@@ -117,9 +117,9 @@ final class Horizon
 
             return Command::INVALID;
         }
-        $default = $this->app['config']['jobqueue.queue'] ?? 'default';
         $served = collect($this->app->make(Settings::class)->pools())->flatMap(
-            fn($pool) => (array) ($pool['queues'] ?? $default),
+            fn($pool) => (array) ($pool['queues'] ??
+                config("queue.connections.{$pool['connection']}.queue", 'default')),
         );
         $queues = $this->supervisors()->pluck('queue')->flatten()->filter()->flatMap(fn($list) => explode(',', $list));
         foreach ($queues->unique()->diff($served) as $queue) {

@@ -7,7 +7,6 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Jobs\InspectedJob;
 use Illuminate\Support\Collection;
-use Illuminate\Support\LazyCollection;
 use JobQueue\State;
 
 /**
@@ -15,7 +14,7 @@ use JobQueue\State;
  * native() returns the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
  *
  * Laravel's "pending" covers two of jobqueue's states: ready, and blocked by a concurrency or rate limit. The backlog
- * is the sum of the pending, delayed and reserved jobs. A dead job has failed permanently or was cancelled.
+ * is the sum of the pending, delayed and reserved jobs.
  *
  * @internal
  */
@@ -104,24 +103,10 @@ trait InspectsJobs
         return $this->inspect($this->native()->queues(), State::Reserved);
     }
 
-    /**
-     * The dead jobs that Laravel pushed, newest first. The pages are small, because they include the payloads.
-     *
-     * @internal
-     * @return LazyCollection<int, \JobQueue\JobInfo>
-     */
-    public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
+    /** Yields the jobs that Laravel has pushed, reading one page at a time. */
+    private function laravelJobs(string $queue, State $state): \Generator
     {
-        return LazyCollection::make(fn() => $this->laravelJobs($queue, State::Dead, limit: 5, olderThan: $olderThan));
-    }
-
-    /**
-     * Yields the jobs that Laravel has pushed, reading one page at a time.
-     *
-     * @param mixed $options named arguments of JobQueue\Queue::jobs(), where `limit` is the size of a page
-     */
-    private function laravelJobs(?string $queue, State $state, mixed ...$options): \Generator
-    {
+        $options = ['limit' => 1000];
         do {
             $page = $this->native()->jobs($queue, $state, ...$options);
             foreach ($page as $info) {
@@ -141,7 +126,7 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            foreach ($this->laravelJobs($queue, $state, limit: 1000) as $info) {
+            foreach ($this->laravelJobs($queue, $state) as $info) {
                 $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
                 $jobs->push(InspectedJob::fromPayload(Payload::envelopeOf($info), $attempts, $queue));
             }

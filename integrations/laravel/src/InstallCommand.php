@@ -10,20 +10,18 @@ use JobQueue\Laravel\Fallback\Fallback;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * Creates config/jobqueue.php, prepares the store and selects the drivers in .env. Running it again keeps the existing
- * file.
+ * Creates config/jobqueue.php unless it exists, and prepares the store. It leaves .env alone, which the previous
+ * release may share.
  *
  * @internal
  */
 #[AsCommand(name: 'jobqueue:install')]
 final class InstallCommand extends Command
 {
-    private const ENVIRONMENT = ['QUEUE_CONNECTION' => Settings::CONNECTION, 'QUEUE_FAILED_DRIVER' => 'jobqueue'];
-
     protected $signature = 'jobqueue:install
         {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, that of the current queue)}';
 
-    protected $description = 'Create config/jobqueue.php and make jobqueue the default queue connection';
+    protected $description = 'Create config/jobqueue.php and switch the default queue connection to jobqueue';
 
     public function handle(Store $store, Settings $settings): int
     {
@@ -40,14 +38,7 @@ final class InstallCommand extends Command
             return self::INVALID;
         }
 
-        // A new file takes these settings from the current default connection.
-        $oldName = $this->laravel['config']['queue.default'];
-        $old = $this->laravel['config']['queue.connections'][$oldName] ?? [];
-        $inherited = [
-            'store' => $this->option('store') ?? $this->storeSettingFor($old),
-            'queue' => (string) ($old['queue'] ?? 'default'),
-            'after_commit' => (bool) ($old['after_commit'] ?? false),
-        ];
+        $inherited = $this->settingsForDefaultConnection();
         $config = $isNew ? $inherited + (require __DIR__ . '/../config/jobqueue.php') : require $path;
         try {
             $this->laravel['config']['jobqueue'] = $config;
@@ -65,20 +56,10 @@ final class InstallCommand extends Command
         }
         if ($isNew) {
             $this->writeConfigFile($path, $inherited);
-            if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
-                $this->components->warn(
-                    "Jobs on the [$oldName] connection are not moved. " .
-                        "Run them with \"php artisan queue:work $oldName\", " .
-                        "or \"queue:work $oldName-old\" once you have listed it in \"replaces\".",
-                );
-            }
         }
 
-        foreach ([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')] as $file) {
-            if (is_file($file)) {
-                $this->updateEnvFile($file);
-            }
-        }
+        $this->explainSwitch($settings->replaced());
+        $this->checkFailedJobTable();
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
             $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
         }
@@ -87,36 +68,73 @@ final class InstallCommand extends Command
         return self::SUCCESS;
     }
 
-    /** @param array{store: string, queue: string, after_commit: bool} $values */
+    /**
+     * Only `database` and `redis` are replaced. Tests rely on `sync` and its like, and other drivers name no store.
+     *
+     * @return array{store: string, replaces: list<string>}
+     */
+    private function settingsForDefaultConnection(): array
+    {
+        $name = config('queue.default');
+        $connection = config('queue.connections')[$name] ?? [];
+        $driver = $connection['driver'] ?? null;
+        $isReplaceable = in_array($driver, ['database', 'redis'], true);
+        $store = $isReplaceable ? rtrim("$driver:" . ($connection['connection'] ?? ''), ':') : 'database';
+
+        return ['store' => $this->option('store') ?? $store, 'replaces' => $isReplaceable ? [$name] : []];
+    }
+
+    /** @param array{store: string, replaces: list<string>} $values */
     private function writeConfigFile(string $path, array $values): void
     {
-        ['store' => $store, 'queue' => $queue, 'after_commit' => $afterCommit] = array_map(
-            fn($value) => var_export($value, true),
-            $values,
-        );
+        $store = var_export($values['store'], true);
+        $replaces = $values['replaces'] ? var_export($values['replaces'][0], true) : '';
         file_put_contents(
             $path,
             strtr(file_get_contents(__DIR__ . '/../config/jobqueue.php'), [
                 "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
-                "\n    'queue' => 'default'" => "\n    'queue' => $queue",
-                "'queues' => ['default']" => "'queues' => [$queue]",
-                "'after_commit' => false" => "'after_commit' => $afterCommit",
+                "'replaces' => []" => "'replaces' => [$replaces]",
             ]),
         );
-        $this->components->info(
-            "Created config/jobqueue.php with the store [{$values['store']}] and the default " .
-                "queue [{$values['queue']}].",
-        );
+        $this->components->info("Created config/jobqueue.php with the store [{$values['store']}]. Commit that file.");
     }
 
-    /** Returns the setting `store`, such as "redis:cache", that keeps jobs where this queue connection has them. */
-    private function storeSettingFor(#[\SensitiveParameter] array $current): string
+    /** @param list<string> $replaced */
+    private function explainSwitch(array $replaced): void
     {
-        $driver = $current['driver'] ?? null;
+        foreach ($replaced as $name) {
+            $this->components->info(
+                "The [$name] connection now uses jobqueue. Its earlier jobs are not moved: " .
+                    "after deploying, run \"php artisan queue:work $name-old\" until none are left.",
+            );
+        }
+        $default = (string) config('queue.default');
+        if (!Queue::of($this->laravel, $default)) {
+            $this->components->warn(
+                "The default connection [$default] was not replaced. " .
+                    'To try jobqueue on this machine, set QUEUE_CONNECTION=jobqueue.',
+            );
+        }
+        $this->components->warn(
+            'Check that "replaces" in config/jobqueue.php lists the QUEUE_CONNECTION of production, ' .
+                'and that "store" suits production too.',
+        );
+        if (config('horizon')) {
+            $this->components->warn('Copy the supervisors of config/horizon.php to "pools" in that file.');
+        }
+    }
 
-        return in_array($driver, ['redis', 'database'], true)
-            ? rtrim("$driver:" . ($current['connection'] ?? ''), ':')
-            : 'database';
+    private function checkFailedJobTable(): void
+    {
+        $failer = $this->laravel['queue.failer'];
+        if ($failer instanceof FailedJobTable && !rescue($failer->hasTable(...), report: false)) {
+            $this->components->warn(
+                'The table [' .
+                    config('queue.failed.table') .
+                    '] was not found, so Laravel cannot record failed jobs. ' .
+                    'Create it with "php artisan make:queue-failed-table" and "php artisan migrate".',
+            );
+        }
     }
 
     /** Makes Git ignore an SQLite file inside the project, and the files next to it that end in -wal and the like. */
@@ -131,16 +149,5 @@ final class InstallCommand extends Command
         if (!$isIgnored && str_starts_with($file, $this->laravel->basePath() . '/') && is_dir(dirname($file))) {
             file_put_contents($ignore, implode("\n", [...$patterns, basename($file) . '*']) . "\n");
         }
-    }
-
-    private function updateEnvFile(string $file): void
-    {
-        $text = file_get_contents($file);
-        foreach (self::ENVIRONMENT as $name => $value) {
-            $text = preg_replace("/^$name=[^\r\n]*/m", "$name=$value", $text, count: $count);
-            $text = $count ? $text : rtrim($text, "\n") . "\n$name=$value\n";
-        }
-        file_put_contents($file, $text);
-        $this->components->info('Set QUEUE_CONNECTION and QUEUE_FAILED_DRIVER in ' . basename($file) . '.');
     }
 }

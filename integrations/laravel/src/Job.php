@@ -131,7 +131,7 @@ final class Job extends Base implements JobContract
     ) {
         $this->transactions = $container->make(TransactionGuard::class);
         $this->container = $container;
-        $this->connectionName = $driver->getConnectionName();
+        $this->connectionName = Payload::connectionOf($native) ?? $driver->getConnectionName();
         $this->queue = $native->queue;
         $this->reservedAtNs = hrtime(true);
     }
@@ -244,7 +244,7 @@ final class Job extends Base implements JobContract
     {
         $wasRetried = $this->deliveriesBeforeRetry() > 0;
         $failer = $wasRetried ? $this->container->make('queue.failer') : null;
-        if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
+        if ($failer instanceof FailedJobTable) {
             rescue(fn() => $failer->forgetRows([(string) $this->uuid()]));
         }
     }
@@ -292,8 +292,7 @@ final class Job extends Base implements JobContract
     private function settleAsFinished(): void
     {
         $error = $this->failure?->error;
-        if ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
-            // The job stays in the store as a dead job. With the failed-job driver FailedJobs, that is its only record.
+        if ($this->failed && $this->needsDeadJob()) {
             // `undo: false` fails it at once, because any undos that should run have run by now.
             $this->settle(fn() => $this->native->fail($error ?? 'The job was marked as failed.', undo: false), $error);
         } elseif ($error) {
@@ -649,7 +648,7 @@ final class Job extends Base implements JobContract
             $fields[self::DEAD_QUEUE_FIELD] = $this->queue;
         }
 
-        return json_encode($fields, JSON_UNESCAPED_UNICODE);
+        return Payload::encodeFailed($fields, $this->native->id);
     }
 
     /** Decoded once, because Laravel reads it many times for each job. */

@@ -11,10 +11,12 @@ use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
 /**
- * Builds and reads the payload that jobqueue stores for a Laravel job. It is a map with two keys:
+ * Builds and reads the payload that jobqueue stores for a Laravel job. It is a map with these keys:
  *
  *     '$arguments'    the job's arguments by name, such as {"userId": 42}, which operators see and filter by
  *     'envelope'      Laravel's own payload, a JSON string
+ *     'connection'    the connection of the dispatch, if `replaces` lists it. A failure is recorded under this name
+ *                     by any worker, so that a release without this package can retry it.
  *
  * An envelope with confidential data is marked as sensitive, so that the dashboard and the command line do not show it.
  * An encrypted job is "hidden" as a whole: it has no arguments either.
@@ -76,6 +78,17 @@ final class Payload
         }
 
         return self::isRerun($job) ? self::withOwnIdentity($envelope, $job->id) : $envelope;
+    }
+
+    /** Encodes the payload of a row in failed_jobs. Laravel's redis driver would lose it without these two fields. */
+    public static function encodeFailed(array $fields, string $id): string
+    {
+        return json_encode($fields + ['id' => $id, 'attempts' => 0], JSON_UNESCAPED_UNICODE);
+    }
+
+    public static function connectionOf(Native|JobInfo $job): ?string
+    {
+        return is_array($job->payload) ? $job->payload['connection'] ?? null : null;
     }
 
     /** Whether the job is a copy of an earlier one that an operator has asked to run again. */

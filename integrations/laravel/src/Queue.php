@@ -88,6 +88,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private array $queuesWithCheckedLimits = [];
 
     private bool $limitsStored = false;
+    private ?bool $isReplacement = null;
 
     private ?TracedQueue $tracedQueue = null;
     private ?TestClock $testClock = null;
@@ -130,12 +131,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * @internal
-     * @return array<string, self> the drivers of all jobqueue connections, or none without the extension
+     * @return array<string, self> a driver for each configured store, or none without the extension
      */
     public static function all(Application $app): array
     {
+        $settings = $app->make(Settings::class);
+        $aliases = array_diff([Settings::CONNECTION, ...$settings->replaced()], [$settings->mainConnection()]);
+
         // Only the names are passed on, so that no stack trace has the connections' passwords.
         return collect(extension_loaded('jobqueue') ? array_keys($app['config']['queue.connections']) : [])
+            ->diff($aliases)
             ->mapWithKeys(fn($name) => [$name => self::of($app, (string) $name)])
             ->filter()
             ->all();
@@ -264,9 +269,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             },
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
         ];
+        if ($this->isReplacement()) {
+            $message['payload']['connection'] = $this->connectionName;
+        }
         $tags = JobOptions::storableTags((array) ($fields['tags'] ?? []));
 
         return $message + $options + ($tags ? ['tags' => $tags] : []);
+    }
+
+    private function isReplacement(): bool
+    {
+        return $this->isReplacement ??= in_array($this->connectionName, app(Settings::class)->replaced(), true);
     }
 
     /**

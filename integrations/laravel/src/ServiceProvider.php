@@ -11,13 +11,11 @@ use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Console\Kernel;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
-use Illuminate\Queue\Console\ListFailedCommand as StockListFailedCommand;
-use Illuminate\Queue\Console\RetryBatchCommand as StockRetryBatchCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Events\JobPopping;
 use Illuminate\Queue\Events\JobProcessed;
-use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStarting;
@@ -32,7 +30,7 @@ use JobQueue\Secret;
 use JobQueue\StepFailed;
 use Laravel\Horizon\HorizonServiceProvider;
 
-/** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
+/** Registers the `jobqueue` queue driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
 {
     /** The commands that run workers. `jobqueue` stands for `jobqueue work`, as Telescope compares only one word. */
@@ -86,41 +84,24 @@ final class ServiceProvider extends Base
         );
     }
 
-    /**
-     * Replaces Laravel's own ("stock") services and commands by our subclasses. If the application has replaced one
-     * itself, that stays, except where the failed-job driver `jobqueue` (FailedJobs) works only with ours.
-     */
+    /** Replaces Laravel's own services and commands by our subclasses, unless the application has replaced them. */
     private function extendStockServices(): void
     {
         $this->app->extend(
             'queue.failer',
-            static fn($stock, $app) => match (true) {
-                FailedJobs::isConfigured($app) => new FailedJobs($app),
-                $stock::class === DatabaseUuidFailedJobProvider::class => new FailedJobTable($app, $stock),
-                default => $stock,
-            },
+            static fn($stock, $app) => $stock::class === DatabaseUuidFailedJobProvider::class
+                ? new FailedJobTable($app, $stock)
+                : $stock,
         );
         $this->app->extend(
             StockRetryCommand::class,
-            static fn($stock, $app) => FailedJobs::isConfigured($app) || $stock::class === StockRetryCommand::class
-                ? new RetryCommand()
-                : $stock,
-        );
-        $this->app->extend(
-            StockRetryBatchCommand::class,
-            static fn($stock, $app) => FailedJobs::isConfigured($app) || $stock::class === StockRetryBatchCommand::class
-                ? new RetryBatchCommand()
-                : $stock,
+            static fn($stock) => $stock::class === StockRetryCommand::class ? new RetryCommand() : $stock,
         );
         $this->app->extend(
             DatabaseBatchRepository::class,
             static fn($stock, $app) => $stock::class === DatabaseBatchRepository::class
                 ? new Batches($app, $stock)
                 : $stock,
-        );
-        $this->app->extend(
-            StockListFailedCommand::class,
-            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new ListFailedCommand() : $stock,
         );
         $this->app->extend(
             StockWipeCommand::class,
@@ -170,12 +151,11 @@ final class ServiceProvider extends Base
         // Makes queue:pause, queue:resume and queue:restart reach jobqueue's workers.
         (new ControlForwarder($this->app))->listen();
 
-        // If the setting `replaces` lists "redis", the original connection is available as "redis-old". A job that has
-        // failed there is retried on "redis", which now uses jobqueue.
-        $this->app['events']->listen(function (JobRetryRequested $event): void {
+        // A job that fails on "redis-old" is recorded under "redis", which exists with and without this package.
+        $this->app['events']->listen(function (JobFailed $event): void {
             foreach ($this->app->make(Settings::class)->replaced() as $name) {
-                if ($event->job->connection === $name . Settings::OLD) {
-                    $event->job->connection = $name;
+                if ($event->connectionName === $name . Settings::OLD) {
+                    $event->connectionName = $name;
                 }
             }
         });

@@ -8,7 +8,6 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
-use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\QueueException;
 use JobQueue\Secret;
 
@@ -137,11 +136,6 @@ final class Settings
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
-        // The fallback is active on a developer's machine that lacks the extension. If the developer has also chosen
-        // another default connection, such as redis, that connection must keep Laravel's own driver.
-        if (Fallback::isActive($this->app) && $this->app['config']['queue.default'] !== self::CONNECTION) {
-            return [];
-        }
         $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
 
         return array_values(
@@ -150,6 +144,15 @@ final class Settings
                 fn($name) => in_array($name, $others, true),
             ),
         );
+    }
+
+    /** The name under which the application uses the file's store, and which its workers' events should have. */
+    public function mainConnection(): string
+    {
+        $names = [...$this->replaced(), self::CONNECTION];
+        $default = $this->app['config']['queue.default'];
+
+        return in_array($default, $names, true) ? $default : $names[0];
     }
 
     /**
@@ -258,7 +261,7 @@ final class Settings
             );
         }
 
-        return array_map(Arr::whereNotNull(...), $enabled);
+        return array_map(fn($pool) => Arr::whereNotNull($pool) + ['connection' => $this->mainConnection()], $enabled);
     }
 
     public static function invalid(

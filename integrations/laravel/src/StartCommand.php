@@ -53,7 +53,7 @@ final class StartCommand extends Command
     /** Checks a pool's connection and its limits, and returns the pool's settings with --drain and the defaults. */
     private function resolvePool(array $pool, string $name): array
     {
-        $connection = $pool['connection'] ?? Settings::CONNECTION;
+        $connection = $pool['connection'];
         $driver =
             Queue::of($this->laravel, $connection) ??
             throw Settings::invalid(
@@ -63,8 +63,7 @@ final class StartCommand extends Command
             );
         $driver->checkLimits();
 
-        return Arr::whereNotNull(['drain' => $this->option('drain')]) +
-            $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
+        return Arr::whereNotNull(['drain' => $this->option('drain')]) + $pool + ['queues' => [$driver->getQueue()]];
     }
 
     /** Returns the settings that Pools::run() validates before it starts any pool. */
@@ -76,14 +75,9 @@ final class StartCommand extends Command
     /** Runs jobqueue:work for one pool, with its settings as options, and returns the exit status. */
     private function work(string $name, array $pool): int
     {
-        $dashboardHasFailedJobs = in_array(config('queue.failed.driver'), ['jobqueue', 'database-uuids'], true);
-        if (!$dashboardHasFailedJobs && !$this->option('json')) {
-            $this->components->warn(
-                'The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".',
-            );
-        }
         $queues = implode(',', $pool['queues']);
         if (!$this->option('json')) {
+            $this->warnOfSettings();
             $this->components->info("Starting the pool [$name] for the queues [$queues].");
         }
         $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => $queues];
@@ -92,5 +86,22 @@ final class StartCommand extends Command
         }
 
         return $this->call(WorkCommand::class, $arguments + array_filter(['--json' => $this->option('json')]));
+    }
+
+    /** These settings come from .env, so they may differ from those that jobqueue:install has seen. */
+    private function warnOfSettings(): void
+    {
+        $default = (string) config('queue.default');
+        if (!Queue::of($this->laravel, $default)) {
+            $this->components->warn(
+                "The default connection [$default] does not use jobqueue, so no pool runs its jobs. " .
+                    'See "replaces" in config/jobqueue.php.',
+            );
+        }
+        if (config('queue.failed.driver') !== 'database-uuids') {
+            $this->components->warn(
+                'The dashboard will not show failed jobs, because their driver is not "database-uuids".',
+            );
+        }
     }
 }

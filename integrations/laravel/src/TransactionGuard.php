@@ -185,7 +185,7 @@ final class TransactionGuard
         }
     }
 
-    /** Commits the transaction of beginFailedJobsTransaction(), if any. Job calls this after Laravel's fail(). */
+    /** Commits the transaction of beginFailedJobsTransaction(), if any. Call it after Laravel's fail(). */
     public function afterRecordingFailure(): void
     {
         $connection = $this->failedJobsConnection;
@@ -212,12 +212,9 @@ final class TransactionGuard
     }
 
     /** With autocommit off, begins the transaction in which queue:work will insert into failed_jobs. */
-    private function beginFailedJobsTransaction(Events\JobFailed $event): void
+    private function beginFailedJobsTransaction(): void
     {
-        if (
-            $event->job instanceof Job &&
-            str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')
-        ) {
+        if (str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')) {
             $connection = $this->app['db']->connection($this->app['config']['queue.failed.database']);
             $connection->reconnectIfMissingConnection();
             $pdo = $connection->getPdo();

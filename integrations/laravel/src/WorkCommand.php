@@ -8,7 +8,6 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Cache\Repository as Cache;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Console\WorkCommand as Base;
-use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
 use JobQueue\Event;
@@ -260,14 +259,6 @@ final class WorkCommand extends Base
             parent::writeOutputForCli($job, $status, ...$arguments);
         } finally {
             $this->output = $originalOutput;
-        }
-    }
-
-    /** Skips a DeadJob: jobqueue itself has failed that job, and has already recorded it. */
-    protected function logFailedJob(JobFailed $event, ...$arguments)
-    {
-        if (!($event->job instanceof DeadJob)) {
-            parent::logFailedJob($event, ...$arguments);
         }
     }
 

@@ -15,7 +15,7 @@ JOBS = {
 
 def fail_jobs(app, *messages, options=()):
     """Returns the reason and the history's outcomes of each job, after checking its error."""
-    app.configure({"queue.failed.driver": "jobqueue", "queue.connections.tested.retry_after": 1})
+    app.configure({"queue.connections.tested.retry_after": 1})
     ids = app.php("".join(f"echo Queue::push(job('a', {JOBS[m]})), ' ';\n" for m in messages))
     app.supervise(*options)
     dead = {

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: MIT
 """config/jobqueue.php: stores taken from Laravel's connections, replaced connections, pools and errors."""
 import json
-import os
 import re
 import sqlite3
 import time
 from contextlib import closing
-from urllib.parse import urlsplit
 
 import pytest
 from application import wait_until
@@ -129,41 +127,6 @@ def test_the_store_does_not_follow_a_tenant_or_the_working_directory(pool):
     )
     assert pool.query("SELECT count(*) FROM jobqueue_jobs", "app.db-jobqueue") == [1]
     assert pool.notes() == [f"sqlite:{pool.skeleton}/queue.db"]
-
-
-@pytest.mark.skipif("JOBQUEUE_TEST_REDIS" not in os.environ, reason="needs a Redis server")
-def test_a_replaced_redis_connection_is_drained_and_its_failures_run_on_jobqueue(pool):
-    server = urlsplit(os.environ["JOBQUEUE_TEST_REDIS"])
-    flaky = "fn () => throw_unless(is_file(storage_path('gate')), new DomainException)"
-    pool.configure(
-        {
-            "queue.default": "redis",
-            "database.redis.default": {"host": server.hostname, "port": server.port},
-            "database.redis.options.prefix": f"{pool.queue}:",
-        }
-    )
-    pool.php(
-        f"""dispatch(job('old failure', {flaky}));
-        Artisan::call('queue:work --once');
-        dispatch(job('fails while draining', {flaky}));
-        Bus::chain([job('backlog'), job('rest of the chain')])->onConnection('redis')->dispatch();"""
-    )
-    use_file(pool, store="redis", replaces=["redis"], queue="default")
-    pool.configure({"queue.failed.driver": "jobqueue"})
-    pool.artisan("queue:work", "redis-old", "--stop-when-empty", "--sleep=0")
-    pool.open_gate()
-    pool.artisan("queue:retry", "all")
-    pool.php("dispatch(job('names the connection'))->onConnection('redis');")
-    before = len(pool.notes())
-    pool.work()
-    assert sorted(pool.notes()[before:]) == [
-        "fails while draining 1",
-        "names the connection 1",
-        "old failure 1",
-        "rest of the chain 1",
-    ]
-    assert pool.failed_jobs() == []
-    assert "[0] OK" in pool.artisan("queue:monitor", "redis-old:default")
 
 
 def test_a_dispatch_waits_for_sqlites_write_lock_as_long_as_a_query_does(pool):

@@ -145,7 +145,7 @@ def test_a_member_that_has_failed_stays_failed_and_loses_its_row(app, is_retried
     assert app.notes() == ["a 1", "catch", "a failed: DomainException", "bob", "finally"]
 
 
-@pytest.mark.parametrize("failer", ["database-uuids", "file", "jobqueue"])
+@pytest.mark.parametrize("failer", ["database-uuids", "file"])
 def test_only_the_failed_job_with_the_same_id_is_removed(app, failer):
     app.configure({"queue.failed.driver": failer})
     app.php(f"Queue::push(durable('a', {THROW}, tries: 1));")
@@ -203,7 +203,6 @@ def test_no_process_can_write_while_another_updates_a_batch_in_sqlite(app, comma
 
 @pytest.mark.parametrize("command", ["queue:flush", "queue:prune-failed --hours=0"])
 def test_removing_failed_jobs_leaves_a_cancelled_member(app, command):
-    app.configure({"queue.failed.driver": "jobqueue"})
     app.php("dispatch_batch([new Export('ada')]); Queue::native()->cancel(tag: 'ada');")
     app.artisan(*command.split())
     delete(app)

@@ -9,10 +9,8 @@ def assert_refused(app, *command):
     assert "pending undos" in app.start(*command).output(status=1)
 
 
-@pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])
-def test_failed_job_stays_listed(make_app, failer):
+def test_failed_job_stays_listed(make_app):
     with make_app(DRIVER) as app:
-        app.configure({"queue.failed.driver": failer})
         list_ids = "echo implode(' ', app('queue.failer')->ids());"
         app.php(f"Queue::push({saga(THROW)});")
         app.work()

@@ -25,11 +25,11 @@ def test_feature_tests(pool, monkeypatch, database, trait):
     assert "OK (4 tests" in phpunit.output()
 
 
-def test_only_selecting_jobqueue_needs_the_extension(app, monkeypatch):  # noqa: F811
+def test_only_selecting_jobqueue_needs_the_extension(app):  # noqa: F811
     app.artisan("jobqueue:install")
     app.extension = None
     assert "pie install" in app.start("jobqueue", "status").output(2)
-    monkeypatch.setenv("QUEUE_CONNECTION", "database")
+    app.configure({"jobqueue.replaces": []})
     app.php(
         r"""
         dispatch(job('a', fn () => throw new DomainException));

@@ -38,9 +38,7 @@ def test_queue_retry_keeps_the_id_and_the_history(app):
     assert records(app) == (1, 1)
 
 
-@pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])
-def test_a_retry_in_the_store_deletes_the_row(app, failer):
-    app.configure({"queue.failed.driver": failer})
+def test_a_retry_in_the_store_deletes_the_row(app):
     app.php(f"{STORE}->retry('{app.job_id}');")
     assert succeed(app) == ["a 1"]
     assert records(app) == (0, 0)
@@ -93,8 +91,22 @@ def test_laravels_commands_delete_both_records(app, command, left):
     assert records(app) == (left, left)
 
 
-def test_the_driver_jobqueue_takes_both_records_for_one_job(app):
-    app.configure({"queue.failed.driver": "jobqueue"})
-    assert app.php("echo app('queue.failer')->count(queue: Queue::getQueue());") == "1"
-    app.artisan("queue:forget", app.job_id)
-    assert records(app) == (0, 0)
+def test_a_job_that_fails_again_before_queue_retry_has_ended_keeps_both_records(app):
+    app.php(
+        """DB::beforeExecuting(function ($sql) {
+            if (str_starts_with($sql, 'delete from "failed_jobs"') && @mkdir(storage_path('once'))) {
+                Artisan::call('queue:work --once');
+            }
+        });
+        Artisan::call('queue:retry all');"""
+    )
+    assert (app.notes().count("a 1"), records(app)) == (2, (1, 1))
+
+
+def test_a_job_that_jobqueue_gives_up_on_has_a_row_too(pool):
+    pool.configure({"queue.connections.tested.options": {"maxCrashes": 1}})
+    pool.php("dispatch(job('a', fn () => is_file(storage_path('gate')) || crash(), tries: 9));")
+    pool.work()
+    assert records(pool) == (1, 1)
+    pool.artisan("queue:retry", "all")
+    assert (succeed(pool), records(pool)) == (["a 1"], (0, 0))

@@ -18,7 +18,8 @@ def clone(app):  # noqa: F811
 
 
 def test_jobs_run_with_one_notice(clone):
-    clone.configure({"jobqueue.replaces": ["redis"], "jobqueue.secret_keys": "A" * 43 + "="})
+    clone.configure({"jobqueue.replaces": ["database", "redis"]})
+    clone.configure({"jobqueue.secret_keys": "A" * 43 + "="})
     output = clone.php(
         r"""
         DB::beginTransaction();
@@ -35,12 +36,11 @@ def test_jobs_run_with_one_notice(clone):
     assert output.count(NOTICE) == clone.log().count(NOTICE) == 1
 
 
-def test_start_serves_each_pool_and_failed_jobs_need_no_table(clone):
-    clone.query("DROP TABLE failed_jobs")
+def test_start_serves_each_pool(clone):
     clone.configure({"jobqueue.pools.mail": {"queues": ["mail"], "tries": 2, "sleep": 1}})
     clone.php("dispatch(job('a', fn () => throw new DomainException))->onQueue('mail');")
     workers = clone.start("jobqueue:start")
-    wait_until(lambda: "jobqueue@mail" in clone.artisan("queue:failed"), "the failed job")
+    wait_until(lambda: "database@mail" in clone.artisan("queue:failed"), "the failed job")
     workers.terminate()
     assert workers.status() == 0
     assert clone.notes() == ["a 1", "a 2", "a failed: DomainException"]

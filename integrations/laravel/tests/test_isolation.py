@@ -66,7 +66,6 @@ def test_no_job_harms_another(make_app, database, worker):
 def test_no_job_harms_another_tenant(make_app, database, worker):
     with make_app(worker) as app:
         app.use_database(database)
-        app.configure({"queue.failed.driver": "jobqueue"})
         run_table(app, database, tenants=("a", "b"))
 
 

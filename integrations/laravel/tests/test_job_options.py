@@ -121,10 +121,9 @@ def test_tags_are_cut_to_what_the_store_accepts(app):
     assert models == [r"App\Models\User:1", r"App\Models\User:2"]
 
 
-@pytest.mark.parametrize("failed_driver", ["jobqueue", "database-uuids"])
-def test_options_survive_a_release_a_retry_and_queue_retry(app, failed_driver):
+def test_options_survive_a_release_a_retry_and_queue_retry(app):
     dsn = f"sqlite:{app.storage}/queue.db"
-    app.configure({"queue.failed.driver": failed_driver, "queue.connections.tested.dsn": dsn})
+    app.configure({"queue.connections.tested.dsn": dsn})
     app.php(
         """
         $body = function ($job) { dispatch(job('dropped', class: 'Everything', messageGroup: 'shop')); $job->attempts() === 1 ? $job->release() : throw new DomainException; };
@@ -139,9 +138,8 @@ def test_options_survive_a_release_a_retry_and_queue_retry(app, failed_driver):
     assert stored(app) + stored(app, "blocked") == [["Everything", 5, "shop", ["report"]]]
 
 
-@pytest.mark.parametrize("failed_driver", ["jobqueue", "database-uuids"])
-def test_queue_retry_does_not_replace_a_newer_debounced_job(app, failed_driver):
-    app.configure({"queue.failed.driver": failed_driver, "queue.connections.tested.dsn": "memory:"})
+def test_queue_retry_does_not_replace_a_newer_debounced_job(app):
+    app.configure({"queue.connections.tested.dsn": "memory:"})
     app.php(
         """
         $run = function () { JobQueue\\Internal\\QueueInternals::advanceTime(store(), 3601); Artisan::call('queue:work --once'); };

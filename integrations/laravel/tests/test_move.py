@@ -28,7 +28,6 @@ def test_releases_chains_and_batches_continue_in_the_new_queue(app):
 
 
 def test_a_failed_job_is_retried_in_the_new_queue(app):
-    app.configure({"queue.failed.driver": "database-uuids"})
     app.php(f"dispatch(job('a', fn () => throw new DomainException))->onQueue('{app.queue}x');")
     app.work(f"--queue={app.queue}x")
     move(app, "--state=dead")

@@ -73,9 +73,8 @@ def test_install_keeps_an_sqlite_store_out_of_git(app):
 
 def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(app):
     old = "queue.connections.database"
-    app.configure({f"{old}.queue": "shop's", f"{old}.after_commit": True})
     output = app.artisan("jobqueue:install", "--store=sqlite")
-    app.configure({f"{old}.queue": "unused", f"{old}.after_commit": False})
+    app.configure({f"{old}.queue": "shop's", f"{old}.after_commit": True})  # as in production
     app.php(
         """DB::beginTransaction();
         dispatch(job('rolled back'));
@@ -88,7 +87,7 @@ def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(
     app.wait_for("committed 1")
     supervisor.terminate()
     assert supervisor.status() == 0
-    assert "queue:work database" in output
+    assert "queue:work database-old" in output
 
 
 def test_the_dashboard_shows_batches(app):

@@ -10,17 +10,9 @@ FLAKY = "fn () => throw_unless(is_file(storage_path('gate')), new DomainExceptio
 STORE = "Queue::connection()->native()"
 REFUSAL = "its batch is cancelled"
 
-with_each_failer = pytest.mark.parametrize("failer", ["jobqueue", "database-uuids"])
-
 
 @pytest.fixture
-def failer():
-    return "jobqueue"
-
-
-@pytest.fixture
-def app(pool, failer):
-    pool.configure({"queue.failed.driver": failer})
+def app(pool):
     return pool
 
 
@@ -69,18 +61,13 @@ def test_the_applications_cancellation_applies_once_it_is_committed(app):
     assert REFUSAL in jobqueue(app, "retry", f"--queue={app.queue}", status=1)
 
 
-@with_each_failer
-def test_a_batch_that_a_failure_has_cancelled_is_retried_only_by_force(app):
-    batch = fail_batch(app)
-    assert REFUSAL in app.start("queue:retry", f"--queue={app.queue}").output(1)
-    assert REFUSAL in app.start("queue:retry-batch", batch).output(1)
-    assert succeed(app) == []
-    app.artisan("queue:retry-batch", batch, "--force")
+def test_laravels_command_retries_a_batch_that_a_failure_has_cancelled(app):
+    app.artisan("queue:retry-batch", fail_batch(app))
     assert succeed(app) == ["a 1"]
 
 
-def test_force_applies_to_one_retry(app):
-    app.artisan("queue:retry-batch", fail_batch(app), "--force")
+def test_the_store_refuses_again_after_laravels_retry(app):
+    app.artisan("queue:retry-batch", fail_batch(app))
     app.work()
     assert REFUSAL in jobqueue(app, "retry", f"--queue={app.queue}", status=1)
 
@@ -93,7 +80,6 @@ def test_pruning_a_batch_removes_its_record_from_the_store(app):
     jobqueue(app, "retry", f"--queue={app.queue}")
 
 
-@with_each_failer
 def test_a_job_with_a_queued_duplicate_is_skipped_and_keeps_its_record(app):
     app.on_boot(r"#[JobQueue\Laravel\Attributes\Unique] class One extends Fixtures\TestJob {}")
     app.php(f"dispatch(job('old', {FLAKY}, 'One'));")
@@ -105,7 +91,6 @@ def test_a_job_with_a_queued_duplicate_is_skipped_and_keeps_its_record(app):
     assert succeed(app) == ["old 1"]
 
 
-@with_each_failer
 def test_queue_retry_keeps_the_order_of_an_ordered_group(app):
     app.php(
         f"""{STORE}->limit(Queue::getQueue(), 'shop', ordered: true);
@@ -126,11 +111,9 @@ def test_a_retried_job_with_max_exceptions_and_a_unique_lock_continues_its_chain
     assert succeed(app) == ["a 1", "b 1"]
 
 
-@with_each_failer
-def test_only_force_retries_a_member_that_was_cancelled_after_its_failure(app):
+def test_a_member_that_was_cancelled_after_its_failure_is_not_retried(app):
     batch = fail_batch(app, "->allowFailures()")
     app.artisan("queue:retry-batch", batch)
     jobqueue(app, "cancel", f"--queue={app.queue}")
-    assert "was cancelled" in app.start("queue:retry-batch", batch).output(1)
-    app.artisan("queue:retry-batch", batch, "--force")
-    assert succeed(app) == ["a 1"]
+    app.artisan("queue:retry-batch", batch)
+    assert succeed(app) == []

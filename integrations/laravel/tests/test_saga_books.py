@@ -46,17 +46,11 @@ class LaravelShop(Shop):
 
 
 @pytest.mark.parametrize(
-    "worker, store, failed_jobs",
-    [
-        (POOL, "sqlite", "database-uuids"),
-        (POOL, "mariadb", "jobqueue"),
-        (DRIVER, "redis", "database-uuids"),
-        (DRIVER, "postgres", "jobqueue"),
-    ],
+    "worker, store", [(POOL, "sqlite"), (POOL, "mariadb"), (DRIVER, "redis"), (DRIVER, "postgres")]
 )
-def test_saga_leaves_correct_books(make_app, worker, dsn, failed_jobs, tmp_path):
+def test_saga_leaves_correct_books(make_app, worker, dsn, tmp_path):
     with make_app(worker) as app:
-        app.configure({"queue.connections.tested.dsn": dsn, "queue.failed.driver": failed_jobs})
+        app.configure({"queue.connections.tested.dsn": dsn})
         if worker == DRIVER:
             app.configure({"queue.connections.tested.retry_after": REDELIVERY_SECONDS})
         LaravelShop(app).check(dsn, tmp_path)

@@ -6,12 +6,11 @@ import pytest
 from application import DRIVER, POOL
 
 
-@pytest.mark.parametrize("worker, failer", [(DRIVER, "database-uuids"), (POOL, "jobqueue")])
-def test_a_revealed_secret_is_masked_in_the_failed_job(make_app, monkeypatch, worker, failer):
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_a_revealed_secret_is_masked_in_the_failed_job(make_app, monkeypatch, worker):
     """Rule P3."""
     monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
     with make_app(worker) as app:
-        app.configure({"queue.failed.driver": failer})
         app.php(r"dispatch(new Fixtures\SecretJob(JobQueue\Secret::of('swordfish')));")
         app.work()
         stored = app.php(
@@ -22,7 +21,6 @@ def test_a_revealed_secret_is_masked_in_the_failed_job(make_app, monkeypatch, wo
 
 
 def work_and_read_log(app):
-    app.configure({"queue.failed.driver": "jobqueue"})
     app.work()
     return app.php(
         "echo Queue::connection()->native()->jobs(Queue::getQueue(), 'dead')[0]->history[0]['log'];"

@@ -175,10 +175,9 @@ FLAKY = """
 DEAD = f"echo count({STORE}->jobs(Queue::getQueue(), 'dead'));"
 
 
-@pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])
-def test_retries_keep_the_steps(app, failer):
+def test_retries_keep_the_steps(app):
     dsn = f"sqlite:{app.storage}/queue.db"
-    app.configure({"queue.failed.driver": failer, "queue.connections.tested.dsn": dsn})
+    app.configure({"queue.connections.tested.dsn": dsn})
     app.php(FLAKY)
     app.work()
     app.artisan("queue:retry", "all")

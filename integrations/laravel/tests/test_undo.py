@@ -115,14 +115,12 @@ def test_interrupted_step_with_one_try_is_undone(app, fault):
     assert story(app) == "+a +b +c -c -b -a JobUndone"
 
 
-@pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])
-def test_retry_continues_the_undos_and_then_begins_again(app, failer):
-    app.configure({"queue.failed.driver": failer})
+def test_retry_continues_the_undos_and_then_begins_again(app):
     app.php(f"Cache::forever('broken a', 1); Bus::batch([{saga('$job->fail()')}])->dispatch();")
     app.work()
     id = app.php(f"Cache::forget('broken a'); echo {ID};")
-    for options in [], ["--force"]:  # the failure has cancelled the batch
-        app.artisan("queue:retry", "all", *options)
+    for _ in range(2):
+        app.artisan("queue:retry", "all")
         app.work()
     assert story(app) == f"+a +b -b UndoFailed -a JobUndone {UNDONE}"
     assert (app.storage / "id").read_text() == id

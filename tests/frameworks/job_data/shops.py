@@ -62,7 +62,6 @@ LARAVEL = Environment(
     "artisan order",
     "artisan jobqueue",
     f"artisan jobqueue:work {UNTIL_EMPTY} --tries={{tries}}",
-    {"QUEUE_FAILED_DRIVER": "jobqueue"},
 )
 SYMFONY = Environment(
     "symfony",
@@ -94,7 +93,6 @@ ENVIRONMENTS = {
         SYMFONY, work="bin/console messenger:consume default supplier --sleep=0"
     ),
     # The frameworks' own records of failed jobs.
-    "laravel_failure_table": replace(LARAVEL, variables={"QUEUE_FAILED_DRIVER": "database-uuids"}),
     "symfony_failure_table": replace(SYMFONY, variables={"APP_ENV": "failure_table"}),
     "symfony_failure_queue": replace(SYMFONY, variables={"APP_ENV": "failure_queue"}),
 }

@@ -79,8 +79,7 @@ final class Fallback
         return $this->app->make(Store::class)->databaseOf($config) !== null;
     }
 
-    /** The fallback's database. Its table `failed_jobs` is for applications that have none. */
-    public function database(): SQLiteConnection
+    private function database(): SQLiteConnection
     {
         if (!$this->database) {
             $this->createFileAndNotify();
@@ -133,7 +132,6 @@ final class Fallback
                 $this->app->make(Store::class)->databaseOf($config) === $database
             ) {
                 $this->database()->table($this->ensureTable($config))->delete();
-                $this->database()->table('failed_jobs')->delete();
             }
         }
     }
@@ -199,10 +197,6 @@ final class Fallback
     {
         $pdo = new ImmediatePdo("sqlite:$file");
         $pdo->exec('PRAGMA synchronous = OFF');
-        $pdo->exec(
-            'CREATE TABLE IF NOT EXISTS failed_jobs (id INTEGER PRIMARY KEY, uuid TEXT, connection TEXT, ' .
-                'queue TEXT, payload TEXT, exception TEXT, failed_at TEXT)',
-        );
 
         return new SQLiteConnection(
             $pdo,

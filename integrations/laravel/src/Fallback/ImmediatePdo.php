@@ -18,6 +18,6 @@ final class ImmediatePdo extends \PDO
     public function beginTransaction(...$arguments): bool
     {
         // The statement deletes nothing, but any write takes the lock.
-        return parent::beginTransaction(...$arguments) && $this->exec('DELETE FROM failed_jobs WHERE 0') !== false;
+        return parent::beginTransaction(...$arguments) && $this->exec('DELETE FROM sqlite_sequence WHERE 0') !== false;
     }
 }

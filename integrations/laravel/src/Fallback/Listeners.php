@@ -7,7 +7,6 @@ namespace JobQueue\Laravel\Fallback;
 
 use Illuminate\Console\Command;
 use Illuminate\Support\Arr;
-use JobQueue\Laravel\Settings;
 use Symfony\Component\Process\Process;
 
 /**
@@ -46,7 +45,7 @@ final class Listeners
     {
         // A job that reached the timeout would end queue:listen.
         $options = ['name' => $name, 'queue' => $pool['queues'] ?? null, 'timeout' => 0];
-        $arguments = [PHP_BINARY, 'artisan', 'queue:listen', $pool['connection'] ?? Settings::CONNECTION];
+        $arguments = [PHP_BINARY, 'artisan', 'queue:listen', $pool['connection']];
         foreach (
             Arr::whereNotNull($options + Arr::only($pool, ['tries', 'backoff', 'sleep', 'rest']))
             as $key => $value

@@ -14,8 +14,8 @@ def switched(app, monkeypatch):  # noqa: F811
     monkeypatch.setenv("REDIS_URL", url)
     monkeypatch.setenv("REDIS_CLIENT", "predis")
     monkeypatch.setenv("APP_NAME", app.queue)
-    app.artisan("jobqueue:install")
-    app.configure({"jobqueue.replaces": ["redis"]})
+    monkeypatch.setenv("QUEUE_CONNECTION", "redis")
+    assert "config/horizon.php" in app.artisan("jobqueue:install", "--store=database")
     return app
 
 
@@ -51,6 +51,15 @@ def test_forget_deletes_failed_jobs(switched):
     assert "TestJob" not in switched.artisan("queue:failed")
 
 
+def test_horizons_driver_runs_a_job_that_has_failed_in_jobqueue(switched):
+    switched.php("dispatch(job('a', fn () => throw new DomainException));")
+    switched.work()
+    switched.configure({"jobqueue.replaces": []})
+    switched.artisan("queue:retry", "all")
+    switched.artisan("queue:work", "--once")
+    assert switched.notes() == ["a 1", "a failed: DomainException"] * 2
+
+
 def test_horizon_refuses_to_run_only_some_of_its_supervisors(switched):
     switched.configure({"horizon.environments.local": {"old": {"connection": "redis-old"}}})
     assert "[supervisor-1]" in switched.start("horizon").output(2)
@@ -58,7 +67,7 @@ def test_horizon_refuses_to_run_only_some_of_its_supervisors(switched):
 
 @pytest.mark.skipif(VERSION < 13, reason="artisan dev is new in Laravel 13")
 def test_dev_starts_the_pools_beside_a_horizon_that_is_not_replaced(switched):
-    switched.configure({"jobqueue.replaces": []})
+    switched.configure({"jobqueue.replaces": ["database"], "queue.default": "database"})
     processes = json.loads(switched.artisan("dev:list", "--json"))
     assert {"horizon", "jobqueue:start"} <= {each["command"].split()[2] for each in processes}
     assert "does not cover jobqueue" in switched.start("horizon:status").output(2)
