@@ -39,6 +39,7 @@
 static const char *const auto_keyword[] = {"auto", NULL};
 static const char *const error_keywords[] = {"full", "class", NULL};
 static const char *const recycle_keywords[] = {"child", "pool", "command", NULL};
+static const char *const crash_keywords[] = {"never", "child", "any", NULL};
 static const char *const expire_keywords[] = {"dead", "drop", NULL};
 static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
 static const char *const duplicate_keywords[] = {"keep", "replace", "error", NULL};
@@ -377,6 +378,10 @@ const jobq__option jobq__options[] = {
      RANGE_0(0, 1000000, "only final attempts"), .default_value = "0",
      .description =
          "store the start of this and every later run in advance; a release also ends a run"},
+    {"fail_on_crash", JOBQ__TYPE_ENUM, H, INTERNAL, FIELD(fail_on_crash),
+     FORMAT("never, child or any"), .default_value = "never", .keywords = crash_keywords,
+     .description = "mark a started job without steps dead if its child dies or exits; with any, "
+                    "also after a hard stop or the loss of its worker"},
 };
 const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");

@@ -14,6 +14,7 @@
 
 /* Values of options that take a keyword, in the order of their names in conf_table.c. */
 enum { JOBQ__RECYCLE_CHILD, JOBQ__RECYCLE_POOL, JOBQ__RECYCLE_COMMAND };
+enum { JOBQ__FAIL_ON_CRASH_NEVER, JOBQ__FAIL_ON_CRASH_CHILD, JOBQ__FAIL_ON_CRASH_ANY };
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
 enum { JOBQ__MISSED_ONCE, JOBQ__MISSED_SKIP, JOBQ__MISSED_ALL };
@@ -79,6 +80,7 @@ typedef struct {
     jobq__names dont_retry, retry_on;
     int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
     int64_t async_concurrency; /* handler (Python) */
+    int fail_on_crash;         /* handler: JOBQ__FAIL_ON_CRASH_* */
 
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,

@@ -33,6 +33,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->keep_done_ms = EFFECTIVE(keep_done_ms);
     policy->keep_dead_ms = EFFECTIVE(keep_dead_ms);
     policy->fail_on_timeout = EFFECTIVE(fail_on_timeout);
+    policy->fail_on_crash = (uint8_t)EFFECTIVE(fail_on_crash);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
     policy->record_starts_from = worker->s.record_starts_from;

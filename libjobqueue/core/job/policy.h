@@ -32,6 +32,7 @@ typedef struct {
     int64_t retry_until_at_ms; /* for retries */
     int64_t expires_at_ms;     /* for the first start */
 
+    uint8_t fail_on_crash; /* read it with jobq__policy_fail_on_crash */
     bool fail_on_timeout;  /* a job that times out is not retried */
     bool drop_expired;     /* an expired job is discarded instead of becoming dead */
     bool tries_given;      /* `tries` was set explicitly */
@@ -66,6 +67,12 @@ void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
 /* Copies `tracked`, `dedup_ms` and `has_attachments` from the stored job, because they are not in
  * its header. Extends keep_done_ms if the job is tracked. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
+
+/* Returns a JOBQ__FAIL_ON_CRASH_* value. A job with steps is written to be continued. */
+static inline int jobq__policy_fail_on_crash(const jobq__policy *policy)
+{
+    return policy->has_attachments ? JOBQ__FAIL_ON_CRASH_NEVER : policy->fail_on_crash;
+}
 
 /* Whether a limit such as `tries` is reached. A limit of 0 means unlimited. */
 static inline bool jobq__policy_reached(int64_t limit, int64_t count)

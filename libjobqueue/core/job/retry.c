@@ -177,6 +177,31 @@ static void decide_crash(decision *d)
     retry_or_mark_dead(d, d->out->counters.failures + d->out->counters.crashes);
 }
 
+/* Whether the option fail_on_crash forbids another run. */
+static bool is_final_crash(const decision *d)
+{
+    const jobq_outcome outcome = d->end->outcome;
+    const bool child_died = outcome == JOBQ_OUTCOME_CRASHED || outcome == JOBQ_OUTCOME_EXITED;
+
+    if (d->end->cause.began_step)
+        return false;
+    switch (jobq__policy_fail_on_crash(d->policy)) {
+    case JOBQ__FAIL_ON_CRASH_CHILD:
+        return child_died && !d->end->in_hard_stop;
+    case JOBQ__FAIL_ON_CRASH_ANY:
+        return child_died || (outcome == JOBQ_OUTCOME_STOPPED && !d->end->cancelled);
+    default:
+        return false;
+    }
+}
+
+static void decide_final_crash(decision *d)
+{
+    reset_stalls_and_snoozes(d);
+    d->out->counters.crashes++;
+    mark_dead(d, JOBQ__REASON_CRASHED);
+}
+
 /* A lost lease is retried immediately without using a try, until consecutive stalls add up to a
  * crash. */
 static void decide_stall(decision *d)
@@ -293,6 +318,8 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     *out = (jobq__disposition){.counters = *counters, .cause = end->cause.kind};
     if (end->in_step && jobq__outcome_interrupts_step(end->outcome)) {
         decide_interrupted_step(&d);
+    } else if (is_final_crash(&d)) {
+        decide_final_crash(&d);
     } else if ((unsigned)end->outcome < JOBQ_OUTCOMES) {
         deciders[end->outcome](&d);
         reject_late_retry(&d);

@@ -58,6 +58,7 @@ typedef struct {
     int64_t delay_ms;              /* delay requested by the handler, or -1 */
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
     bool in_step;                  /* the function of a step was running */
+    bool in_hard_stop;             /* the whole worker is going down, as when its master died */
     bool is_revised;               /* the retry has a new payload (core/job/revision.h) */
     bool handler_exists_elsewhere; /* this worker lacks the handler, but another one has it */
     jobq__cause cause;             /* what the outcome hides, such as a timeout in a framework */

@@ -37,6 +37,8 @@ static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counter
     const jobq_outcome presumed_last =
         counters->crashes && !past_deadline ? JOBQ_OUTCOME_CRASHED : JOBQ_OUTCOME_FAILED;
 
+    if (counters->crashes && jobq__policy_fail_on_crash(policy) == JOBQ__FAIL_ON_CRASH_ANY)
+        return JOBQ__REASON_CRASHED;
     return jobq__retry_exhausted_reason(policy, counters, presumed_last, past_deadline);
 }
 
@@ -89,7 +91,7 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
  * worth its cost in three cases:
  *
  * - The job has stalled before, so it may be what kills workers.
- * - A crash would be its last, by tries or max_crashes.
+ * - A crash would be its last, by tries, max_crashes or fail_on_crash.
  * - A framework counts the tries itself, and has named the last run in record_starts_from. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
@@ -98,5 +100,6 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
     return counters->stalls > 0 || jobq__policy_reached(policy->tries, attempt) ||
            jobq__policy_reached(policy->record_starts_from, run) ||
+           jobq__policy_fail_on_crash(policy) == JOBQ__FAIL_ON_CRASH_ANY ||
            jobq__policy_reached(policy->max_crashes, counters->crashes + 1);
 }

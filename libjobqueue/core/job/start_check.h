@@ -32,7 +32,7 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 /* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
  * requeued without using a try, unless their start was stored. A job with one try could thus run
  * twice. The extra write is made in three cases:
- *  - This is the last attempt that `tries` or `max_crashes` allows.
+ *  - This is the last attempt that `tries`, `max_crashes` or `fail_on_crash` allows.
  *  - The number of this run is at least policy->record_starts_from.
  *  - A worker has already died while holding the job. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);

@@ -74,12 +74,12 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const job
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 
-/* Whether an error is stored with this outcome. A STOPPED job gets one only if it was killed in
- * order to cancel it (a hard cancellation). */
+/* Whether an error is stored with this outcome. A STOPPED job gets one only if it will be dead. */
 static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     if (outcome == JOBQ_OUTCOME_STOPPED)
-        return inflight->cancel == JOBQ_CANCEL_HARD;
+        return inflight->cancel == JOBQ_CANCEL_HARD ||
+               jobq__policy_fail_on_crash(&inflight->delivery->policy) == JOBQ__FAIL_ON_CRASH_ANY;
     return outcome != JOBQ_OUTCOME_DONE && !jobq__outcome_is_release(outcome) &&
            outcome != JOBQ_OUTCOME_SUSPENDED;
 }

@@ -52,14 +52,15 @@ void jobq__death_describe_exit(const jobq__slot *slot, char *out, size_t size)
 }
 
 /* Writes why the master killed the child. Returns false, and writes nothing, for other deaths. */
-static bool describe_kill(const jobq__slot *slot, jobq_outcome outcome, int64_t timeout_ms,
-                          int64_t max_memory_mb, char *text, size_t size)
+static bool describe_kill(const jobq__slot *slot, jobq_outcome outcome, bool is_cancelled,
+                          int64_t timeout_ms, int64_t max_memory_mb, char *text, size_t size)
 {
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, size, "the job exceeded its timeout of %.6g s and was killed",
                      (double)timeout_ms / 1000);
     else if (outcome == JOBQ_OUTCOME_STOPPED)
-        jobq__format(text, size, "the job was cancelled and killed");
+        jobq__format(text, size, "the job was %s and killed",
+                     is_cancelled ? "cancelled" : "stopped");
     else if (atomic_load(&slot->kill_kind) == JOBQ__KILL_MEMORY)
         jobq__format(text, size,
                      "the job exceeded the memory limit (max_memory) of %lld MB and was killed",
@@ -111,7 +112,8 @@ void jobq__death_set_error(jobq__inflight *inflight, jobq_outcome outcome, const
                         strnlen(run_in_step->running_step, sizeof(run_in_step->running_step)));
     }
 
-    was_killed = describe_kill(slot, outcome, timeout_ms, max_memory_mb, text, sizeof(text));
+    was_killed = describe_kill(slot, outcome, inflight->cancel == JOBQ_CANCEL_HARD, timeout_ms,
+                               max_memory_mb, text, sizeof(text));
     if (!was_killed)
         jobq__death_describe_exit(slot, text, sizeof(text));
     if (was_killed || atomic_load(&slot->fatal_n) == 0) /* a fatal error includes its location */

@@ -48,6 +48,8 @@ static const label *label_of(jobq_outcome outcome, const jobq__disposition *disp
         return &undoing;
     if (disposition->reason == JOBQ__REASON_CANCELLED)
         return &cancelled;
+    if (outcome == JOBQ_OUTCOME_STOPPED && disposition->op == JOBQ_OP_DEAD)
+        return &failed;
     if (outcome == JOBQ_OUTCOME_THROTTLED)
         return &outcomes[JOBQ_OUTCOME_RELEASED];
     return outcomes[outcome].verb ? &outcomes[outcome] : &failed;

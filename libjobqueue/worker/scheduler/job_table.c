@@ -310,10 +310,12 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    const bool in_hard_stop = atomic_load(&scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD;
     jobq__attempt_end end = {.outcome = inflight->outcome,
                              .delay_ms = inflight->delay_ms,
                              .cancelled = inflight->cancel != JOBQ_CANCEL_NONE,
                              .in_step = delivery->in_step,
+                             .in_hard_stop = in_hard_stop,
                              .is_revised = jobq__inflight_revision(inflight).n > 0,
                              .cause = delivery->cause};
 

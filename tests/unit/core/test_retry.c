@@ -798,6 +798,31 @@ static void frees_keys_once(void **state)
     assert_false(jobq__retry_frees_key(&until_done, &fresh));
 }
 
+/* rule C16 */
+static void fail_on_crash_spares_unstarted_jobs_and_jobs_with_steps(void **state)
+{
+    const jobq__attempt_end spared[] = {
+        {.outcome = JOBQ_OUTCOME_UNSTARTED},
+        {.outcome = JOBQ_OUTCOME_CRASHED, .in_step = true},
+        {.outcome = JOBQ_OUTCOME_STOPPED, .cause.began_step = true},
+    };
+    const jobq__attempt_end crash = {.outcome = JOBQ_OUTCOME_CRASHED};
+    const jobq_counters fresh = {0};
+    jobq__policy policy = {.fail_on_crash = JOBQ__FAIL_ON_CRASH_ANY};
+    jobq__disposition disposition;
+
+    (void)state;
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spared); i++) {
+        jobq__retry_decide(&policy, &fresh, &spared[i], NOW, /* random */ 0, &disposition);
+        assert_int_not_equal(disposition.op, JOBQ_OP_DEAD);
+    }
+    jobq__retry_decide(&policy, &fresh, &crash, NOW, /* random */ 0, &disposition);
+    assert_int_equal(disposition.op, JOBQ_OP_DEAD);
+    policy.has_attachments = true;
+    jobq__retry_decide(&policy, &fresh, &crash, NOW, /* random */ 0, &disposition);
+    assert_int_equal(disposition.op, JOBQ_OP_RETRY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -813,6 +838,7 @@ int main(void)
         cmocka_unit_test(computes_retention),
         cmocka_unit_test(drops_expired_jobs),
         cmocka_unit_test(frees_keys_once),
+        cmocka_unit_test(fail_on_crash_spares_unstarted_jobs_and_jobs_with_steps),
         cmocka_unit_test(reason_and_outcome_names_are_stable),
     };
 
