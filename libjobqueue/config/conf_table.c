@@ -382,6 +382,11 @@ const jobq__option jobq__options[] = {
      FORMAT("never, child or any"), .default_value = "never", .keywords = crash_keywords,
      .description = "mark a started job without steps dead if its child dies or exits; with any, "
                     "also after a hard stop or the loss of its worker"},
+    /* Only killing the child could interrupt a thread, and that would end its other jobs too. */
+    {"threaded", JOBQ__TYPE_BOOL, H, INTERNAL, FIELD(threaded), FORMAT("true or false"),
+     .default_value = "false",
+     .description = "the handler and its failure hook run in threads: async_concurrency covers "
+                    "both, and neither a timeout nor a cancellation interrupts a job"},
 };
 const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");

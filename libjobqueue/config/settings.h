@@ -81,6 +81,7 @@ typedef struct {
     int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
     int64_t async_concurrency; /* handler (Python) */
     int fail_on_crash;         /* handler: JOBQ__FAIL_ON_CRASH_* */
+    bool threaded;             /* handler (Python) */
 
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,

@@ -34,6 +34,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->keep_dead_ms = EFFECTIVE(keep_dead_ms);
     policy->fail_on_timeout = EFFECTIVE(fail_on_timeout);
     policy->fail_on_crash = (uint8_t)EFFECTIVE(fail_on_crash);
+    policy->threaded = EFFECTIVE(threaded);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
     policy->record_starts_from = worker->s.record_starts_from;
@@ -98,6 +99,8 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
 {
     if (header)
         apply_push_options(policy, header, deadline_base_ms);
+    if (policy->threaded)
+        policy->timeout_ms = 0;
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0; /* unlimited: only the deadline applies */
     /* Each time that a framework retries the job with a new payload, it gets an extra try. They are

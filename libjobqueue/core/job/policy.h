@@ -34,6 +34,7 @@ typedef struct {
 
     uint8_t fail_on_crash; /* read it with jobq__policy_fail_on_crash */
     bool fail_on_timeout;  /* a job that times out is not retried */
+    bool threaded;         /* only a hard stop interrupts the job */
     bool drop_expired;     /* an expired job is discarded instead of becoming dead */
     bool tries_given;      /* `tries` was set explicitly */
     bool has_extra_tries;  /* a framework has retried the job without using one of its tries */

@@ -156,7 +156,8 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     if (timeout_ms || worker->run_conf->s.max_memory_mb)
         jobq__child_wake_master(worker); /* it enforces both limits */
     *job_out = child->attempts[i].job;
-    return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_size) : JOBQ_STEP_JOB;
+    return is_failure_hook(*job_out) ? jobq__hook_open(worker, *job_out, dead_job_size)
+                                     : JOBQ_STEP_JOB;
 }
 
 /* The job ring also carries events for the application's listeners, such as job.retrying. */

@@ -23,15 +23,15 @@ static jobq_slice next_string(const char **p, size_t n)
     return string;
 }
 
-/* Moves the job's header and body into `copy`, so that they outlive the message. Returns false if
- * memory runs out. */
-static bool copy_payload(jobq__buf *copy, jobq_job *job)
+/* Moves the job's header and body into `copy`, so that they outlive the message. The body of a
+ * failure hook is followed by its dead job. Returns false if memory runs out. */
+static bool copy_payload(jobq__buf *copy, jobq_job *job, size_t dead_job_n)
 {
     const size_t header_n = job->header_bytes.n, body_n = job->body.n;
 
     jobq__buf_reset(copy);
     jobq__buf_add(copy, job->header_bytes.p, header_n);
-    jobq__buf_add(copy, job->body.p, body_n);
+    jobq__buf_add(copy, job->body.p, body_n + dead_job_n);
     if (copy->failed || !jobq__buf_reserve(copy, 1)) /* copy->p must not be NULL, even if empty */
         return false;
     job->header_bytes = jobq__slice(copy->p, header_n);
@@ -53,7 +53,7 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     job->header_bytes = next_string(&p, message->header_n);
     p += (size_t)message->event_n + message->data_n; /* skips the event's name and data */
     job->body = jobq__slice(message->body_in_overflow ? overflow : p, message->body_n);
-    if (copy && !copy_payload(copy, job))
+    if (copy && !copy_payload(copy, job, message->dead_job_n))
         return false;
 
     job->queue = jobq__arena_slice(&job->arena, queue.p, queue.n);

@@ -2,7 +2,7 @@
  *
  * Loads the dead job that a handler's `failed` callback (its failure hook) receives.
  *
- * When job A dies, its callback is queued as a separate "hook job", H. Here, worker->job is H, and
+ * When job A dies, its callback is queued as a separate "hook job", H. Here, `job` is H, and
  * jobq__hook_open must put A into worker->dead_job before the callback runs:
  *
  * 1. A child process usually receives A from the process that fetched H, encoded after H's body.
@@ -35,9 +35,8 @@ static void retry_later(jobq_job *job)
 
 /* Reads the dead job into worker->dead_job. Returns 0 or an error code. A child process that had to
  * connect for this disconnects again, so that it occupies no server connection. */
-static int load_from_store(jobq_worker *worker)
+static int load_from_store(jobq_worker *worker, const jobq_job *job)
 {
-    const jobq_job *job = &worker->job;
     const jobq_record hook = {.id = jobq__slice_text(job->id),
                               .queue = job->queue,
                               .name = job->name,
@@ -60,16 +59,16 @@ static int load_from_store(jobq_worker *worker)
 
 /* Returns JOBQ_STEP_HOOK, which tells the worker's loop to run the callback, or 0 if it cannot run.
  * `packed_n` is the size of the encoded dead job after the body, or 0 if there is none. */
-int jobq__hook_open(jobq_worker *worker, size_t packed_n)
+int jobq__hook_open(jobq_worker *worker, jobq_job *job, size_t packed_n)
 {
-    const jobq_slice body = worker->job.body;
+    const jobq_slice body = job->body;
 
     if (packed_n > 0)
         worker->dead_job = jobq__info_unpack(jobq__slice((const char *)body.p + body.n, packed_n));
     if (worker->dead_job)
         return JOBQ_STEP_HOOK;
-    if (load_from_store(worker) < 0) {
-        retry_later(&worker->job);
+    if (load_from_store(worker, job) < 0) {
+        retry_later(job);
         return 0;
     }
     return JOBQ_STEP_HOOK;

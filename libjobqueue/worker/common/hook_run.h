@@ -13,7 +13,7 @@
  *
  * The dead job may have arrived with the hook job, as `packed_n` bytes after its body. If
  * `packed_n` is 0, it is read from the store. */
-int jobq__hook_open(jobq_worker *worker, size_t packed_n);
+int jobq__hook_open(jobq_worker *worker, jobq_job *job, size_t packed_n);
 void jobq__hook_close(jobq_worker *worker); /* frees the dead job */
 
 #endif

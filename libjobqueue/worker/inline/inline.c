@@ -103,7 +103,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     *job_out = &worker->job;
     /* A `failed` callback needs the job that has failed, which this reads from the store. */
     if (inflight->delivery->is_hook_job)
-        return jobq__hook_open(worker, /* packed_n */ 0);
+        return jobq__hook_open(worker, &worker->job, /* packed_n */ 0);
     return JOBQ_STEP_JOB;
 }
 

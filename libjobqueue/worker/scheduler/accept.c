@@ -281,8 +281,9 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     delivery->handler =
         jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
-    delivery->concurrency = delivery->is_hook_job ? 1 : jobq__handler_concurrency(conf);
     get_handler_policy(scheduler, delivery->name, conf, &policy);
+    delivery->concurrency =
+        delivery->is_hook_job && !policy.threaded ? 1 : jobq__handler_concurrency(conf);
 
     jobq__jobs_add(scheduler, inflight);
     count_received(scheduler, delivery);

@@ -26,7 +26,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
-    if (inflight->cancel != JOBQ_CANCEL_HARD)
+    if (inflight->cancel != JOBQ_CANCEL_HARD || inflight->delivery->policy.threaded)
         return;
     jobq__slot_mark(slot, number, JOBQ__MARK_HARD_CANCEL);
     jobq__wake_master(&scheduler->worker->shared);

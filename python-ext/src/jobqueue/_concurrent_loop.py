@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any
 from . import _core, _signals
 from ._attempt import Attempt
 from ._concurrent_attempt import NO_REASON, ConcurrentAttempt
+from ._failure_hook import ConcurrentHook
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_open_transaction
 from ._transactions import handle_rollback_result
@@ -96,9 +97,10 @@ class ConcurrentLoop:
                 await self._fire(*details)
             elif kind == _core.STEP_WAIT:
                 await self._wait_for_wakeup()
-            elif kind == _core.STEP_JOB and self._is_concurrent(handler_index=details[1]):
+            elif self._is_concurrent(kind, handler_index=details[1]):
                 self.core.mark_concurrent()  # or the next poll() would invalidate the Job
-                self._start(ConcurrentAttempt(worker, *details))
+                attempt_class = ConcurrentAttempt if kind == _core.STEP_JOB else ConcurrentHook
+                self._start(attempt_class(worker, *details))
                 del details  # do not keep the payload alive after the job
                 await asyncio.sleep(0)  # lets the new task start
             else:
@@ -117,8 +119,11 @@ class ConcurrentLoop:
             if connection := handle_rollback_result(self.core, rollback, *result):
                 log_open_transaction(connection)
 
-    def _is_concurrent(self, handler_index: int) -> bool:
-        return handler_index >= 0 and self.worker._handlers[handler_index].concurrent
+    def _is_concurrent(self, kind: int, handler_index: int) -> bool:
+        if handler_index < 0:
+            return False
+        handler = self.worker._handlers[handler_index]
+        return handler.concurrent and (kind == _core.STEP_JOB or handler.threaded)
 
     def _start(self, attempt: ConcurrentAttempt) -> None:
         loop = asyncio.get_running_loop()

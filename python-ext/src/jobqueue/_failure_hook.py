@@ -5,11 +5,14 @@ The hook goes through the stages of an ordinary Attempt (_attempt.py), in place 
 """
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._attempt import Attempt
+from ._concurrent_attempt import ConcurrentAttempt
 from ._core import Job
 from ._reporting import log_exception, log_open_transaction
+from ._runner import Callback
 from ._tracing import sentry_scope
 from .errors import RecordedError
 from .records import Event, JobInfo
@@ -46,7 +49,7 @@ class FailureHookAttempt(Attempt):
         # Do not report the dead job again when the hook is retried after an exception. After a
         # crash, `failures` is still 0, and the report is repeated in case it was never made.
         if self.job.failures == 0:
-            exit_request = self._report_dead_job(self.info, error)
+            exit_request = self.runner.fire(*self._report_dead_job(self.info, error))
             if exit_request is not None:
                 self._handle_raised(exit_request)
                 return
@@ -57,26 +60,42 @@ class FailureHookAttempt(Attempt):
             if not ok:
                 self._handle_raised(hook_error)  # fails this attempt of the internal job
 
-    def _report_dead_job(self, info: JobInfo, error: RecordedError | None) -> BaseException | None:
-        """Logs the dead job and fires job.failed. Returns a listener's SystemExit, if any."""
+    def _report_dead_job(
+        self, info: JobInfo, error: RecordedError | None
+    ) -> tuple[Sequence[Callback], Event]:
+        """Logs the dead job, and returns the listeners and the event of job.failed."""
         self.worker._log_dead_job(info, str(error or "") or info.reason or "")
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         connection = self.worker.queue.connection
         event = Event("job.failed", job=None, queue=info.queue, connection=connection, data=data)
-        return self.runner.fire(listeners, event)
+        return listeners, event
 
     def _log_failure(self, error: BaseException) -> None:
         """Logs an error of the hook under the dead job's id, not that of the internal job."""
         assert self.info is not None
         log_exception(f"the failure hook of job {self.info.id}", error)
 
-    def _fire_outcome_event(self) -> None:
-        """Fires nothing, because listeners would take job.processed for a successful job."""
+    def _outcome_event(self) -> tuple[Sequence[Callback], Event | None]:
+        """There is none, because listeners would take job.processed for a successful job."""
+        return (), None
 
     def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
         """Only logs a transaction that the hook left open. An ordinary job would fail for it."""
         log_open_transaction(connection)
+
+
+class ConcurrentHook(FailureHookAttempt, ConcurrentAttempt):
+    """The async version, which need not wait until its child has no other job."""
+
+    async def _arun_handler(self) -> None:
+        assert self.info is not None
+        error = recorded_error(self.info)
+        if self.job.failures == 0:
+            exit_request = await self.runner.afire(*self._report_dead_job(self.info, error))
+            self._handle_listener_exit(exit_request)
+        if self.failure_hook is not None:
+            self._check_call(*await self.runner.acall(self.failure_hook, self.info, error))
 
 
 def recorded_error(info: JobInfo) -> RecordedError | None:

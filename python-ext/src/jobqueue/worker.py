@@ -53,6 +53,7 @@ class _Handler:
     function: Handler
     failed: Handler | None
     concurrent: bool  # several of its jobs may run at once in a child
+    threaded: bool  # an internal option, with which `concurrent` also covers the `failed` hook
     is_async: bool
     task: Task[..., Any] | None
 
@@ -141,7 +142,10 @@ class Worker:
         failed, concurrent, library_options = split_options(name, function, given)
         queue = task._declared.fixed.get("queue") if task else None  # from @task(queue=...)
         self._core.handle(name, version, library_options, queue)
-        self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function), task))
+        threaded = bool(given.get("threaded"))
+        self._handlers.append(
+            _Handler(name, call, failed, concurrent, threaded, is_async(function), task)
+        )
         if task is not None and task.schedule_options:
             job: Message = (name, {}, {**task._push_options({}), "version": version})
             self._core.schedule(job, task.schedule_options)
