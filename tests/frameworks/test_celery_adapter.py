@@ -310,12 +310,12 @@ def test_a_task_that_crashes_runs_three_times_and_then_fails(project, requeues):
     assert isinstance(result.result, WorkerLostError)
 
 
-def test_worker_init_runs_once_although_it_opens_a_connection(project):
+def test_the_application_is_loaded_once_although_it_opens_connections(project):
     with socket.create_server(("127.0.0.1", 0)) as service:
         project.settings |= {"include": ["connects"], "service": service.getsockname()}
         project.app.send_task("note", ["ran"])
-        project.work()
-    assert project.ledger() == ["initialized", "ran"]
+        assert "closed in each child" in project.work()
+    assert project.ledger() == ["loaded", "ran"]
 
 
 def test_a_forced_shutdown_requeues_a_task_that_catches_every_exception(project):

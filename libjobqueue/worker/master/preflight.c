@@ -101,8 +101,7 @@ void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger)
             "the application has started %d thread%s, which forked children do not have. If jobs "
             "depend on them or use the same locks, set %s to false",
             threads - 1, jobq__plural(threads - 1), option);
-    if (worker->run_conf->s.check_connections)
-        jobq__connections_list(worker, &addresses);
+    jobq__connections_list(worker, &addresses);
     if (addresses.n)
         jobq__logger_warning(
             logger,

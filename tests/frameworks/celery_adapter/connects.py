@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Connects to a service when the worker starts, as code that clears stale locks does."""
+"""Connects to a service and a database while it loads."""
 import socket
+import sqlite3
 
-from application import record
-from celery.signals import worker_init
+from application import app, record
 
-
-@worker_init.connect
-def connect(sender, **arguments):
-    sender.client = socket.create_connection(sender.app.conf.service)
-    record("initialized")
+client = socket.create_connection(app.conf.service)
+database = sqlite3.connect("shop.db")
+database.execute("CREATE TABLE IF NOT EXISTS orders (id)")
+record("loaded")

@@ -181,6 +181,8 @@ def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -
         "recycle_memory": math.ceil(int(kilobytes or 0) / 1024),
         "timeout": command_line.get("time_limit") or 0,
     }
+    if sys.platform == "linux":  # forking is unsafe on macOS
+        options |= {"preload": True, "check_connections": False}
     if sizes := as_names(command_line.get("autoscale")):  # --autoscale=MAX[,MIN]
         maximum = int(sizes[0])
         minimum = int(sizes[1]) if len(sizes) > 1 else 0
@@ -209,14 +211,6 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     # By default, Celery takes from its queues in turn.
     if queue_count > 1 and not _has_strict_queue_order(app):
         options["weights"] = [1] * queue_count
-
-    # Celery sends these signals once, but a child that loads the application itself would repeat
-    # them. preload=True prevents that by always forking children from the loaded main process.
-    # Django and Sentry always add receivers, so this applies to most projects. It is therefore
-    # limited to Linux, because forking is unsafe on macOS.
-    startup_signals = signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup
-    if sys.platform == "linux" and any(signal.receivers for signal in startup_signals):
-        options["preload"] = True
     return {**options, **app.conf.get("jobqueue_worker", {})}
 
 

@@ -26,6 +26,7 @@ from celery.app import trace
 from celery.utils.nodenames import default_nodename, host_format
 from kombu.asynchronous.timer import Timer
 
+from .._loaded import instances, loaded
 from .._reporting import log
 from ..errors import StoreError
 from ..records import Event, JobInfo
@@ -37,6 +38,14 @@ from ._rate_limits import remove_former_rate_limits, store_rate_limits
 from ._registration import register_application
 
 _SAVE_RETRY_SECONDS = 0.1
+
+
+def _close_idle_sqlalchemy_connections() -> None:
+    """A forked child would find them closed, and fail the first task that got one from its pool."""
+    pool_class = loaded("sqlalchemy.pool", "QueuePool")
+    for pool in instances(pool_class):
+        if type(pool) is pool_class:  # the async subclass needs its event loop
+            pool.dispose()
 
 
 class CeleryWorker(Worker):
@@ -205,9 +214,10 @@ class CeleryWorker(Worker):
         if not self._node.has_started:
             self._update_hostname()
             self._start_node(self._node)
+            _close_idle_sqlalchemy_connections()
         else:
             # Answering `celery inspect ping` connects to the broker. That waits for the second
-            # call, because a master with an open connection would decide not to fork its children.
+            # call, or the check for open connections before the first fork would report it.
             self._node.answer_pings()
         return self._node.run_timers()
 
