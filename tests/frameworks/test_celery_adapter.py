@@ -325,6 +325,16 @@ def test_a_forced_shutdown_requeues_a_task_that_catches_every_exception(project)
     assert (project.queue.find(result.id).state, result.state) == ("ready", "PENDING")
 
 
+@pytest.mark.parametrize("limit_mb, tolerated_mb", [(340, 50), (100, 1)])
+def test_the_memory_limit_counts_the_application_but_leaves_room(project, limit_mb, tolerated_mb):
+    project.settings |= {"include": ["leaks"], "worker_max_memory_per_child": limit_mb * 1024}
+    for megabytes in tolerated_mb, 90, 0:
+        project.app.send_task("leak", [megabytes])
+    project.work()
+    first, second, third = project.ledger()
+    assert first == second != third
+
+
 def test_a_hard_time_limit_is_located_in_the_task(project):
     result = project.app.send_task("hang", time_limit=2)
     project.work()

@@ -174,11 +174,9 @@ def starts_per_second(task: Any) -> float:
 
 def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -> dict[str, Any]:
     tasks = command_line.get("max_tasks_per_child") or app.conf.worker_max_tasks_per_child
-    kilobytes = command_line.get("max_memory_per_child") or app.conf.worker_max_memory_per_child
     options = {
         "processes": concurrency,
         "recycle_jobs": int(tasks or 0),
-        "recycle_memory": math.ceil(int(kilobytes or 0) / 1024),
         "timeout": command_line.get("time_limit") or 0,
     }
     if sys.platform == "linux":  # forking is unsafe on macOS

@@ -32,6 +32,7 @@ from ..errors import StoreError
 from ..records import Event, JobInfo
 from ..worker import Worker
 from . import _settings
+from ._memory_limit import limit_memory
 from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
@@ -169,6 +170,9 @@ class CeleryWorker(Worker):
         if self._has_registered_tasks:
             return
         register_application(self, self._runs_beat)
+        kb = self.options.get("max_memory_per_child") or self.app.conf.worker_max_memory_per_child
+        if kb and self.pool_cls == "prefork":
+            limit_memory(self, int(kb))
         self._has_registered_tasks = True
 
     def _save_settings(self, queues: list[str]) -> None:
