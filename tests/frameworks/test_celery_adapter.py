@@ -301,9 +301,8 @@ def test_manage_py_deletes_a_result_with_its_job(project):
 # ---- guarantees --------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("requeues", [False, True])
-def test_a_task_that_crashes_runs_three_times_and_then_fails(project, requeues):
-    project.settings |= {"task_acks_late": requeues, "task_reject_on_worker_lost": requeues}
+def test_reject_on_worker_lost_ends_after_three_crashes(project):
+    project.settings |= {"task_acks_late": True, "task_reject_on_worker_lost": True}
     result = project.app.send_task("crash")
     project.run_until(lambda: project.queue.jobs(state="dead") and result.ready(), *WORK)
     assert project.ledger() == ["redelivered=False", "redelivered=True", "redelivered=True"]
@@ -318,11 +317,13 @@ def test_the_application_is_loaded_once_although_it_opens_connections(project):
     assert project.ledger() == ["loaded", "ran"]
 
 
-def test_a_forced_shutdown_requeues_a_task_that_catches_every_exception(project):
+@pytest.mark.parametrize("acks_late, state", [(False, "dead"), (True, "ready")])
+def test_a_forced_shutdown_ends_a_task_that_catches_every_exception(project, acks_late, state):
+    project.settings["task_acks_late"] = acks_late
     result = project.app.send_task("hang")
     project.run_until(project.ledger, *WORK, "--drain=0.1")
     assert project.ledger() == ["started"]
-    assert (project.queue.find(result.id).state, result.state) == ("ready", "PENDING")
+    assert (project.queue.find(result.id).state, result.state) == (state, "PENDING")
 
 
 @pytest.mark.parametrize("limit_mb, tolerated_mb", [(340, 50), (100, 1)])

@@ -365,7 +365,7 @@ def faulty_report(shop, fault, tries):
     + rows(except_in("celery"), "sleeping", 2)  # Celery does not retry after its time limit
     + rows(ALL, "SIGSEGV", 1)
     + rows(ALL, "SIGKILL", 1)
-    + rows(ALL, "SIGKILL", 2)
+    + rows(except_in("celery"), "SIGKILL", 2)
     + rows(ALL, "max_memory", 1)
     + rows(PHP, "memory_limit", 1),
 )

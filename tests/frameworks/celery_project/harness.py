@@ -40,8 +40,7 @@ class Worker:
         before_start()
         app = f"--app={self.application.__name__}:app"
         if USES_ADAPTER and not celery_options:
-            # Celery does not repeat a task after a crash.
-            command = ["jobqueue", "work", app, f"--processes={processes}", "--tries=1"]
+            command = ["jobqueue", "work", app, f"--processes={processes}"]
             command += [f"--queue={queues}"] if queues else []
         else:
             command = ["celery", app, "worker", f"--concurrency={processes}", "--without-mingle"]

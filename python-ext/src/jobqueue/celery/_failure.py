@@ -12,6 +12,7 @@ from typing import Any
 from billiard.einfo import ExceptionInfo
 from celery import signals
 from celery.app.task import Context
+from celery.backends.base import DisabledBackend
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
 
 from ..records import JobInfo
@@ -42,6 +43,8 @@ def report_failure(task: Any, request: Any, info: JobInfo, error: BaseException 
         limit = requested_limit or task.time_limit or elapsed
         cause = TimeLimitExceeded(limit)
         request.on_timeout(soft=False, timeout=limit)
+    elif _has_succeeded(task, request):
+        return
     else:
         cause = WorkerLostError(str(error or info.reason))
         if task.acks_late and task.reject_on_worker_lost:
@@ -52,6 +55,12 @@ def report_failure(task: Any, request: Any, info: JobInfo, error: BaseException 
         raise cause  # ExceptionInfo describes the exception that is being handled
     except Exception:
         request.on_failure(ExceptionInfo())
+
+
+def _has_succeeded(task: Any, request: Any) -> bool:
+    """A worker can be lost after a task's end, but before the store has learned of it."""
+    has_backend = not isinstance(task.backend, DisabledBackend)
+    return has_backend and bool(task.AsyncResult(request.id).successful())
 
 
 def _report_revoked(task: Any, request: Any, terminated: bool) -> None:

@@ -17,6 +17,7 @@ If the tracer does not finish, for example after a crash, _failure.py reports th
 """
 from __future__ import annotations
 
+import asyncio
 import inspect
 import os
 import signal
@@ -121,7 +122,11 @@ class TaskHandler:
             run.as_current(),  # records a call of retry()
             BackendMasking(job, self.task.backend),  # keeps secrets out of the stored error
         ):
-            result, failure, runtime, result_text = self._trace(job, request)
+            try:
+                result, failure, runtime, result_text = self._trace(job, request)
+            except asyncio.CancelledError as error:
+                # The tracer lets this through, so it ends a process of Celery's pool.
+                raise SystemExit(repr(error)) from error
 
         # Despite its name, Celery's pool also calls on_success() for a task that has raised.
         has_failed = 1 if failure else 0

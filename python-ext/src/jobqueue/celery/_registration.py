@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ..tasks import find_tasks
 from . import _settings
@@ -34,12 +34,24 @@ def register_application(worker: CeleryWorker, runs_beat: bool) -> None:
 def _register_celery_tasks(worker: CeleryWorker) -> None:
     for name, task in sorted(worker.app.tasks.items()):
         handler = TaskHandler(worker, task)
-        timeout = float(task.time_limit) if task.time_limit else None
-        # Celery does not deliver a task again after a timeout if it has acknowledged it.
-        is_final = task.acks_on_failure_or_timeout or not task.acks_late
-        worker.handle(
-            name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
-        )
+        worker.handle(name, handler.run, failed=handler.failed, **_task_options(worker, task))
+
+
+def _task_options(worker: CeleryWorker, task: Any) -> dict[str, Any]:
+    """Celery delivers a task again only if it has not acknowledged it (rule C16)."""
+    if not task.acks_late:
+        fail_on_crash = "any"
+    elif worker.pool_cls == "prefork" and not task.reject_on_worker_lost:
+        fail_on_crash = "child"
+    else:
+        fail_on_crash = "never"
+    return {
+        "timeout": float(task.time_limit) if task.time_limit else None,
+        "fail_on_timeout": task.acks_on_failure_or_timeout or not task.acks_late,
+        "fail_on_crash": fail_on_crash,
+        # Celery's Request raises this again, after the task's failure has been stored.
+        "dont_retry": [MemoryError],
+    }
 
 
 def _register_jobqueue_tasks(worker: CeleryWorker) -> None:

@@ -214,3 +214,15 @@ def killed_child():
     result = crash.apply_async(link_error=record_error.s(key=key))
     # The exception's message contains a counter of Celery's pool.
     return failure(result)[:2], notes(key, 1), notes(result.id, 2)
+
+
+@shared_task(bind=True)
+def crash_once(self):
+    note(f"runs {self.request.id}")
+    if len(notes(f"runs {self.request.id}")) == 1:
+        crash()
+
+
+@program
+def killed_child_fails_the_chord():
+    return failure(chord([add.s(1, 2), crash_once.s()], total.s()).delay())[:2]
